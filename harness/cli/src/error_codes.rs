@@ -18,7 +18,7 @@ unsafe extern "C" {
     fn __real_rd_kafka_event_message_next(event: *mut rd_kafka_event_t) -> *mut rd_kafka_message_t;
 }
 
-/// The code, if librdkafka has a name for it. The crate's enum is generated from the same names.
+/// The code if librdkafka has a name for it, or else `UNKNOWN`. The crate's enum has those names.
 #[allow(unsafe_code, reason = "the crate does not expose the table of codes")]
 fn known(code: c_int) -> c_int {
     let (mut table, mut length) = (std::ptr::null(), 0);

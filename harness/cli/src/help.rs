@@ -4,7 +4,7 @@ use crate::cli::Cli;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Command, CommandFactory};
 
-/// clap has only one list of commands.
+/// The headings of the help, with their commands. clap itself prints only one list of commands.
 const GROUPS: [(&str, &[&str]); 4] = [
     ("Start with", &["run", "compare", "audit", "app"]),
     ("Your cluster", &["init", "doctor", "nightly", "watch"]),

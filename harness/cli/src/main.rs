@@ -48,7 +48,7 @@ fn main() -> ExitCode {
             note!("highwater: this is a bug in highwater; please report it with the lines above");
             Exit::Bug.into()
         }
-        // A broker's log has one line for each message.
+        // Not `note!`, which wraps lines: a broker's log has one line for each message.
         Ok(Err(error)) if is_broker => {
             let _ = writeln!(secrets::stderr(), "highwater: {error:#}");
             Exit::for_error(&error).into()
@@ -72,6 +72,7 @@ fn parse() -> Result<Cli, clap::Error> {
 
 /// clap would exit with 2 for invalid usage, which means "unknown" here.
 fn report_usage(error: &clap::Error) -> ExitCode {
+    // The masked text is borrowed if it has no secret. clap then prints it, with its colours.
     match (help::renamed(error), secrets::mask(&error.to_string())) {
         (Some(renamed), _) => note!("highwater: {renamed}"),
         (None, Cow::Borrowed(_)) => drop(error.print()),
@@ -83,6 +84,7 @@ fn report_usage(error: &clap::Error) -> ExitCode {
     }
 }
 
+/// Installs a panic hook that prints a message with a secret masked, and any other as usual.
 fn mask_panics() {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| match secrets::mask(&panic.to_string()) {

@@ -258,7 +258,7 @@ impl ClusterBArgs {
     }
 }
 
-/// The table that a cluster file or addresses stand for. `suffix`: of the options' names.
+/// The table that a cluster file or addresses stand for. The options' names end with `suffix`.
 fn target_table(key: &str, suffix: &str, args: &ClusterArgs) -> Result<Option<Override>> {
     if let Some(file) = &args.cluster {
         let option = format!("--cluster{suffix} {file}");

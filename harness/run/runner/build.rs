@@ -6,15 +6,15 @@ use std::process::Command;
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rerun-if-env-changed=HIGHWATER_COMMIT");
-    let commit = std::env::var("HIGHWATER_COMMIT").ok().or_else(checked_out);
+    let commit = std::env::var("HIGHWATER_COMMIT").ok().or_else(checked_out_commit);
     println!("cargo::rustc-env=BUILT_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
     let level = std::env::var("OPT_LEVEL").expect("Cargo sets it");
     println!("cargo::rustc-env=BUILT_OPT_LEVEL={level}");
 }
 
-/// This package is built again only when HEAD has moved. So changes that are not committed are not
-/// noticed.
-fn checked_out() -> Option<String> {
+/// Returns the commit of HEAD, and has Cargo run this script again when HEAD moves. Changes that
+/// are not committed are not noticed.
+fn checked_out_commit() -> Option<String> {
     for name in ["HEAD", "logs/HEAD"] {
         let path = rev_parse(&["--git-path", name])?;
         // With a file that does not exist, Cargo would run this script in every build.
@@ -26,7 +26,7 @@ fn checked_out() -> Option<String> {
 }
 
 fn rev_parse(arguments: &[&str]) -> Option<String> {
-    // Not another repository into which the sources were copied.
+    // Without `--git-dir`, git could find another repository into which the sources were copied.
     let output = Command::new("git")
         .args(["--git-dir=../../../.git", "rev-parse"])
         .args(arguments)

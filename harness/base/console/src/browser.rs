@@ -17,8 +17,8 @@ echo "highwater: --open needs $BROWSER; install it, or name your browser in BROW
 pub struct Browser(Option<Child>);
 
 impl Browser {
-    /// Must be called before highwater enters namespaces: in them, a browser would have no network,
-    /// and would run as root.
+    /// Starts the process that will open the report. Must be called before highwater enters
+    /// namespaces: in them, a browser would have no network, and would run as root.
     pub fn prepare(is_wanted: bool) -> Browser {
         if !is_wanted {
             return Browser(None);
@@ -30,7 +30,7 @@ impl Browser {
         Browser(child.inspect_err(|error| note!("--open: cannot start sh: {error}")).ok())
     }
 
-    /// Does not wait for the browser.
+    /// Shows the page if that was wanted, without waiting for the browser.
     pub fn show(self, page: &Path) {
         let Some(mut input) = self.0.and_then(|child| child.stdin) else { return };
         // A relative path could be taken for an option or an address.

@@ -1,5 +1,5 @@
-//! SIGINT, SIGTERM and SIGHUP. The first signal ends the load, heals all faults and reads what was
-//! written; the second one skips the waiting.
+//! Counts SIGINT, SIGTERM and SIGHUP. After the first signal a run ends the load, heals all faults
+//! and reads what was written; after the second one it skips the waiting.
 
 use crate::exit::Exit;
 use anyhow::{Context, Result};
@@ -8,6 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+/// In the place of a signal's number: no signal was received.
+const NO_SIGNAL: usize = 0;
 /// In the place of a signal's number: the time budget is over.
 const TIME_OVER: usize = usize::MAX;
 
@@ -15,7 +17,7 @@ const TIME_OVER: usize = usize::MAX;
 #[derive(Clone, Default)]
 pub struct Interrupt {
     count: Arc<AtomicUsize>,
-    /// The number of the last signal, [`TIME_OVER`], or 0 before the first.
+    /// The number of the last signal, [`TIME_OVER`], or [`NO_SIGNAL`].
     last: Arc<AtomicUsize>,
 }
 
@@ -55,7 +57,7 @@ impl Interrupt {
         let wait = move || {
             for time in [first, second.saturating_sub(first)] {
                 std::thread::sleep(time);
-                if seen.last.load(Ordering::Relaxed) == 0 {
+                if seen.last.load(Ordering::Relaxed) == NO_SIGNAL {
                     seen.last.store(TIME_OVER, Ordering::Relaxed);
                 }
                 seen.count.fetch_add(1, Ordering::Relaxed);
@@ -75,7 +77,7 @@ impl Interrupt {
         let is_taken =
             self.count.compare_exchange(1, 0, Ordering::Relaxed, Ordering::Relaxed).is_ok();
         if is_taken {
-            self.last.store(0, Ordering::Relaxed);
+            self.last.store(NO_SIGNAL, Ordering::Relaxed);
         }
         is_taken
     }
@@ -87,13 +89,13 @@ impl Interrupt {
 
     /// A signal was received.
     pub fn is_signalled(&self) -> bool {
-        ![0, TIME_OVER].contains(&self.last.load(Ordering::Relaxed))
+        ![NO_SIGNAL, TIME_OVER].contains(&self.last.load(Ordering::Relaxed))
     }
 
     /// The exit code of a run that ended early, which may have other reasons than a signal.
     pub fn exit(&self) -> Exit {
         match self.last.load(Ordering::Relaxed) {
-            0 | TIME_OVER => Exit::Unknown,
+            NO_SIGNAL | TIME_OVER => Exit::Unknown,
             _ if self.is_terminated() => Exit::Terminated,
             _ => Exit::Interrupted,
         }

@@ -36,8 +36,9 @@ pub struct Progress {
     phase: String,
     last_line_ms: u64,
     total_ms: u64,
-    /// Before each line.
+    /// The text before each line, which names the part of the run.
     label: String,
+    /// Whether this clone updates the bar, or prints the lines about the load.
     shows_state: bool,
 }
 
@@ -58,7 +59,7 @@ fn new_bar(total_ms: u64) -> ProgressBar {
 }
 
 impl Progress {
-    /// `total_ms`: expected duration of the run.
+    /// Starts to show a run that is expected to take `total_ms`.
     pub fn start(mode: ProgressMode, clock: Clock, total_ms: u64) -> Progress {
         let is_terminal = std::io::stderr().is_terminal()
             && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
@@ -79,8 +80,8 @@ impl Progress {
         }
     }
 
-    /// For one of several parts of a run that proceed at the same time. `shows_state`: this part
-    /// updates the bar.
+    /// A clone for one of several parts of a run that proceed at the same time. `shows_state`: this
+    /// part updates the bar.
     pub fn for_part(&self, label: &str, shows_state: bool) -> Progress {
         Progress { label: format!("{label:<6}  "), shows_state, ..self.clone() }
     }

@@ -11,12 +11,13 @@ const COLUMNS: usize = 100;
 /// The deepest indentation of a continuation line.
 const INDENT_MAX: usize = 50;
 
-/// Secrets are masked first, because a line break would hide one with spaces from the mask.
+/// The standard output stream, with secrets masked and lines wrapped. Secrets are masked first,
+/// because a line break would hide one with spaces from the mask.
 pub fn stdout() -> impl Write {
     Masked::new(Wrapped(secrets::stdout()))
 }
 
-/// For a command that prints either text or JSON.
+/// [`stdout`] for text, or a stream that does not wrap lines for JSON.
 pub fn stdout_unless(is_json: bool) -> Box<dyn Write> {
     if is_json { Box::new(secrets::stdout()) } else { Box::new(stdout()) }
 }
@@ -40,7 +41,7 @@ pub fn print_note(line: std::fmt::Arguments<'_>) {
     let _ = writeln!(stderr(), "{line}");
 }
 
-/// Must be given whole lines.
+/// A stream that wraps long lines. Each write must consist of whole lines.
 struct Wrapped<W>(W);
 
 impl<W: Write> Write for Wrapped<W> {
@@ -116,7 +117,7 @@ fn words(text: &str, is_command: bool) -> Vec<&str> {
     words
 }
 
-/// An escaped backtick opens no quote.
+/// Whether the word ends inside backticks. An escaped backtick opens no quote.
 fn has_open_backtick(word: &str) -> bool {
     let mut is_open = false;
     for (at, _) in word.match_indices('`') {

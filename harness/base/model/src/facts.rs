@@ -13,7 +13,7 @@ pub struct TopicFacts {
     pub topic: TopicRef,
     pub name: String,
     pub topic_id: [u8; 16],
-    /// Each with the time from which it was in force, oldest first.
+    /// Its settings over time, each with the time from which it was in force, oldest first.
     pub settings: Vec<(u64, TopicSettings)>,
     pub deleted_ms: Option<u64>,
 }
@@ -53,8 +53,8 @@ pub struct LogFacts {
     /// The periods in which sends to it were in flight, in the order of time. Gaps of less than
     /// 100 ms are included.
     pub in_flight_ms: Vec<(u64, u64)>,
-    /// When records with acks=all were sent and acknowledged, in the order of their sends. At most
-    /// one for each second.
+    /// Pairs of the times at which a record with acks=all was sent and acknowledged, in the order
+    /// of the sends. There is at most one pair for each second.
     pub replicated_ms: Vec<(u64, u64)>,
     /// The last settled log start offset, high watermark and leader epoch.
     pub start: Option<i64>,

@@ -197,7 +197,7 @@ impl FaultRecord {
         self.evidence.iter().find(|item| item.kind == kind)
     }
 
-    /// Of a held request: the error codes of each response to it; 0 is no error.
+    /// The error codes of each response to the request that this fault held back; 0 is no error.
     pub fn response_codes(&self) -> impl Iterator<Item = &Vec<serde_json::Value>> {
         self.evidence.iter().filter_map(|item| item.fields.get("error_codes")?.as_array())
     }
@@ -210,12 +210,12 @@ impl FaultRecord {
     /// Sets the parameter `key` ([`CUT_FROM`], [`LINKS_WITH`] or [`REPLACED_BY`]) to each node's
     /// peers: `n2 n3`, or `n1: n3; n2: n3 n4` if they differ between nodes.
     pub fn note_peers<P: AsRef<str>>(&mut self, key: &str, peers: &BTreeMap<String, Vec<P>>) {
-        let words = |peers: &[P]| peers.iter().map(P::as_ref).collect::<Vec<_>>().join(" ");
-        let distinct: BTreeSet<String> = peers.values().map(|peers| words(peers)).collect();
+        let words = |nodes: &[P]| nodes.iter().map(P::as_ref).collect::<Vec<_>>().join(" ");
+        let distinct: BTreeSet<String> = peers.values().map(|nodes| words(nodes)).collect();
         let text = match distinct.first() {
             Some(same) if distinct.len() == 1 => same.clone(),
             _ => {
-                let each = peers.iter().map(|(node, peers)| format!("{node}: {}", words(peers)));
+                let each = peers.iter().map(|(node, nodes)| format!("{node}: {}", words(nodes)));
                 each.collect::<Vec<String>>().join("; ")
             }
         };

@@ -333,8 +333,8 @@ pub enum Event {
         id: RecordId,
         log: LogRef,
         offset: i64,
-        /// Of a group with state: how many records of `log` it has processed, with this one,
-        /// according to that state.
+        /// How many records of `log` the group has processed according to its state, including this
+        /// one. `None` if the group has no state.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         count: Option<u64>,
     },

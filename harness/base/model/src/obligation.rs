@@ -81,7 +81,7 @@ pub enum Status {
 }
 
 impl Claim {
-    /// As in `verdict.json`.
+    /// The name in `verdict.json`.
     pub fn name(self) -> String {
         serde_json::json!(self).as_str().expect("a claim has a name").into()
     }

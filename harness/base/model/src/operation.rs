@@ -15,13 +15,13 @@ const NAMES_END: i64 = i64::MIN + (1 << 32);
 pub struct Atom(i64);
 
 impl Atom {
-    /// `None`: the number is in the range of the indexes into [`Names`], and has to be stored as a
-    /// name.
+    /// The atom of an integer. `None`: the number is in the range of the indexes into [`Names`],
+    /// and has to be stored as a name.
     pub fn number(number: i64) -> Option<Atom> {
         (number >= NAMES_END).then_some(Atom(number))
     }
 
-    /// `None`: the atom is an index into [`Names`].
+    /// The integer. `None`: the atom is an index into [`Names`].
     pub fn as_number(self) -> Option<i64> {
         (self.0 >= NAMES_END).then_some(self.0)
     }
@@ -234,7 +234,8 @@ impl Operation {
     }
 }
 
-/// Empty if the range exceeds `whole`, which only an operation created by hand can cause.
+/// The `count` elements from `first` on. Empty if the range exceeds `whole`, which only an
+/// operation created by hand can cause.
 fn part<T>(whole: &[T], first: u32, count: u32) -> &[T] {
     let first = first as usize;
     whole.get(first..first.saturating_add(count as usize)).unwrap_or_default()

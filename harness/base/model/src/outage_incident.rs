@@ -87,7 +87,7 @@ pub enum PhaseKind {
 pub enum Side {
     Cluster,
     Client,
-    /// Of reads: the outage or the loss of the writes has the cause.
+    /// An outage of reads was caused by an outage or a loss of writes.
     Writes,
     Unexplained,
 }
@@ -137,7 +137,7 @@ impl Place {
 }
 
 impl PhaseKind {
-    /// `None`: the phase is no part of the outage.
+    /// Where the time of such a phase is spent. `None`: the phase is no part of the outage.
     pub fn side(self) -> Option<Side> {
         use PhaseKind::*;
         match self {
@@ -152,14 +152,14 @@ impl PhaseKind {
 }
 
 impl OutagePhase {
-    /// 0 if the phase ends before it begins.
+    /// Its duration; 0 if the phase ends before it begins.
     pub fn length_ms(&self) -> u64 {
         self.to_ms.saturating_sub(self.from_ms)
     }
 }
 
 impl OutageIncident {
-    /// Without the backlog. If the outage is open, it has lasted at least so long.
+    /// Its duration without the backlog. If the outage is open, it has lasted at least so long.
     pub fn length_ms(&self) -> u64 {
         self.to_ms.saturating_sub(self.from_ms)
     }
@@ -170,7 +170,7 @@ impl OutageIncident {
         phases.map(OutagePhase::length_ms).fold(0, u64::saturating_add)
     }
 
-    /// Without the backlog.
+    /// The longest phase other than the backlog.
     pub fn longest_phase(&self) -> Option<&OutagePhase> {
         let phases = self.phases.iter().filter(|phase| phase.kind.side().is_some());
         phases.max_by_key(|phase| phase.length_ms())

@@ -37,7 +37,7 @@ pub struct Outage {
 }
 
 impl Outage {
-    /// 0 if the outage ends before it begins.
+    /// Its duration; 0 if the outage ends before it begins.
     pub fn length_ms(&self) -> u64 {
         self.to_ms.saturating_sub(self.from_ms)
     }

@@ -4,7 +4,10 @@
 //! The same seed and salt give the same numbers in every version, because a seed in a report must
 //! repeat the run. Not for cryptography.
 
+/// The increment of SplitMix64's state.
 const GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
+const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+const FNV_PRIME: u64 = 0x0100_0000_01b3;
 
 /// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014): fast,
 /// and good enough to choose partitions and payloads.
@@ -22,7 +25,7 @@ impl Random {
     /// The same for the faults of plans. It mixes seed and salt in another way, on which the seeds
     /// of stored runs depend.
     pub fn for_faults(seed: u64, salt: &str) -> Self {
-        Random(Random(seed ^ fnv_1a(0xcbf2_9ce4_8422_2325, salt)).next())
+        Random(Random(seed ^ fnv_1a(FNV_OFFSET_BASIS, salt)).next())
     }
 
     /// The stream with this number under `seed`.
@@ -73,7 +76,7 @@ impl Random {
 }
 
 fn fnv_1a(basis: u64, text: &str) -> u64 {
-    text.bytes().fold(basis, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
+    text.bytes().fold(basis, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME))
 }
 
 #[cfg(test)]

@@ -52,8 +52,9 @@ pub struct ProducerSettings {
     /// one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub transactional_id: Option<String>,
-    /// So many consecutive sends of the session, from sequence 0 on, have one key, which no other
-    /// record has. None of them is a tombstone. `None`: the records have no keys, or unknown ones.
+    /// How many consecutive sends of the session share a key, counted from sequence 0. No other
+    /// record has that key, and none of them is a tombstone. `None`: the records have no keys, or
+    /// unknown ones.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub sends_per_key: Option<NonZeroU16>,
     /// The size of each record's value. `None`: unknown.
@@ -178,6 +179,7 @@ impl TopicSettings {
     /// Whether retention may delete a record of this age, which is followed by so many bytes in its
     /// log.
     pub fn may_expire(&self, age_ms: i64, later_bytes: i64) -> bool {
+        // The ranges begin at 0 because a negative limit means that there is none.
         let by_age = (0..=age_ms).contains(&self.retention_ms);
         let by_size = (0..=later_bytes).contains(&self.retention_bytes);
         self.cleanup_policy.contains("delete") && (by_age || by_size)

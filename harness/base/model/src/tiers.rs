@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What the history of a run with tiered storage shows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TierFacts {
-    /// Also those of topics without tiering.
+    /// The logs, including those of topics without tiering.
     pub logs: Vec<LogTiers>,
-    /// In the order in which they began.
+    /// The reads from old offsets, in the order in which they began.
     pub reads: Vec<HistoricalRead>,
     /// Records that the final reads received from the remote tier.
     pub final_remote_records: u64,
@@ -56,9 +56,9 @@ pub struct HistoricalRead {
     pub ended_ms: u64,
     pub is_read_committed: bool,
     pub records: u64,
-    /// Those of them that no replica had any more when it began.
+    /// The number of these records that no replica had any more when the pass began.
     pub remote_records: u64,
-    /// When it received the first of them.
+    /// When the reader received the first of the remote records.
     pub first_remote_ms: Option<u64>,
     pub errors: BTreeSet<String>,
 }

@@ -1,6 +1,6 @@
 //! The catalogue of workloads: their names, and the kinds of their clients.
 //!
-//! The validation of a plan derives from a row which keys and faults fit the workload. The
+//! The validation of a plan derives from the catalogue which keys and faults fit a workload. The
 //! workloads themselves are in `workloads/suite`.
 
 use crate::settings::Isolation;

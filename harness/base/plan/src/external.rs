@@ -84,7 +84,7 @@ pub enum Via {
         /// A configuration file of `ssh`: users, ports, keys, jump hosts.
         #[serde(skip_serializing_if = "Option::is_none")]
         ssh_config: Option<String>,
-        /// Instead: highwater logs in itself, without the program `ssh`.
+        /// Instead of `ssh_config`: highwater logs in itself, without the program `ssh`.
         #[serde(skip_serializing_if = "Option::is_none")]
         login: Option<SshLogin>,
         /// A directory on the broker's disk, which may be filled.
@@ -124,7 +124,7 @@ pub enum Via {
         #[serde(skip_serializing_if = "Option::is_none")]
         probe: Option<HttpRequest>,
         heal: HttpRequest,
-        /// Of every request.
+        /// The headers of every request.
         #[serde(skip_serializing_if = "BTreeMap::is_empty")]
         headers: BTreeMap<String, ClientProperty>,
     },
@@ -147,7 +147,7 @@ pub struct SshLogin {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HttpRequest {
-    /// Of HTTP.
+    /// The HTTP method.
     /// Default: `"POST"`
     #[serde(default = "post")]
     pub method: String,

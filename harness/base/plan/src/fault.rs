@@ -36,10 +36,12 @@ use voter::VoterFault;
 
 /// The part of the time for a confirmation that every fault has.
 const CONFIRM_MS: u64 = 5_000;
-/// A node that is just starting shows no effect before it responds. This is longer than Apache
-/// Kafka needs for that on a small machine.
+/// Extra time to confirm a fault on a node that is just starting, which shows no effect before it
+/// responds. It is longer than Apache Kafka needs to start on a small machine.
 const START_MS: u64 = 25_000;
 
+/// Generates [`FaultName`] and the [`Properties`] of each fault from the catalogue. The first rule
+/// turns the families of faults, such as `@Link`, into one flat list for the second rule.
 macro_rules! fault_names {
     (parameters $keys:tt faults {$(
         $name:ident $word:literal $({ $($parameters:tt)* })? => $row:tt
@@ -150,6 +152,8 @@ impl fmt::Display for FaultName {
     }
 }
 
+/// Generates [`Fault`] from the catalogue: a variant for each fault outside of a family, and one
+/// for each family, whose methods are those of the family's own type.
 macro_rules! fault_variants {
     (parameters $keys:tt faults {$(
         $name:ident $word:literal $({ $($key:ident: $type:ty = $reader:expr),* $(,)? })? => {

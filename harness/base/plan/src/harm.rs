@@ -43,7 +43,7 @@ impl Consent {
         }
     }
 
-    /// Whether the fault may take this number of the partition's replicas.
+    /// Whether the owner allows the fault to make `lost` of the partition's replicas unavailable.
     pub fn allows(&self, fault: Fault, placement: &Placement, lost: usize) -> bool {
         let tolerated = placement.replicas.len().saturating_sub(placement.required);
         if lost <= tolerated
@@ -198,6 +198,7 @@ impl Plan {
         None
     }
 
+    /// The nodes that the role may select in this cluster, and how many of them at once.
     fn candidates(&self, role: &Role, topology: &Topology) -> Candidates {
         let ids = |members: &[Member]| members.iter().map(|member| member.id).collect();
         let brokers = topology.brokers.len();

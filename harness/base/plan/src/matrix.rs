@@ -1,10 +1,10 @@
-//! The cells of a comparison: one for each combination of the values of a plan's axes.
+//! The types for the cells of a comparison, and what a comparison needs to know about a plan, such
+//! as whether two cells can share a run.
 //!
-//! Axes vary in the order of their names, the last one fastest. Every cell passes the same checks
-//! as a plan of its own before the first cell runs. A cell that fails them is impossible, and the
-//! others can still run.
+//! An axis is a setting in `[matrix]` with a list of values. A cell is the plan for one combination
+//! of these values. `parse::cells` creates and validates the cells.
 
-use crate::plan::{Client, Consumers, Plan, PlannedRecipe, Topic, Workload};
+use crate::plan::{Client, Consumers, Plan, PlannedRecipe};
 use crate::problem::{PlanError, Problem};
 use model::fault::Role;
 use std::collections::BTreeSet;
@@ -28,7 +28,7 @@ pub struct ImpossibleCell {
     pub problems: Vec<Problem>,
 }
 
-/// `acks=1 min_insync_replicas=2 recipe=…`
+/// The settings of a cell in one line: `acks=1 min_insync_replicas=2 recipe=…`.
 pub fn label(settings: &[(String, String)]) -> String {
     let words = settings.iter().map(|(axis, value)| format!("{axis}={value}"));
     words.collect::<Vec<_>>().join(" ")
@@ -67,37 +67,40 @@ impl Plan {
         let flushes_alike = ["flush.messages", "flush.ms"]
             .iter()
             .all(|name| self.topic.properties.get(*name) == other.topic.properties.get(*name));
-        // These would hit only some of the loads.
-        let is_aimed = self.uses_role(&Role::Coordinator)
+        // A coordinator serves the groups and transactional ids of only some of the plans.
+        let has_selective_faults = self.uses_role(&Role::Coordinator)
             || self.faults().any(|fault| !fault.name().properties().hits_all_topics);
         let fills_machine = self.workload.rate.per_second.is_none()
             || self.workload.name.consumers() == Consumers::Streams;
         let runs_alone = self.mirror.is_some() || self.program.is_some() || fills_machine;
-        if !flushes_alike || is_aimed || runs_alone {
+        if !flushes_alike || has_selective_faults || runs_alone {
             return false;
         }
-        // Except for the settings that are named here, the plans must be equal.
-        let Plan { name, topic, workload, application, .. } = self.clone();
-        let Topic { min_insync_replicas, unclean, properties, .. } = topic;
-        let topic = Topic { min_insync_replicas, unclean, properties, ..other.topic.clone() };
-        let Workload { acks, idempotence, retries, in_flight, commits, properties, .. } = workload;
-        let workload = Workload {
-            client: workload.client,
-            acks,
-            idempotence,
-            retries,
-            in_flight,
-            commits,
-            properties,
-            ..other.workload.clone()
-        };
-        *self == Plan { name, topic, workload, application, ..other.clone() }
+        self.differs_only_in_pairable_settings(other)
+    }
+
+    /// Overwrites the settings that may differ in a copy of `other`, and compares the rest.
+    fn differs_only_in_pairable_settings(&self, other: &Plan) -> bool {
+        let mut copy = other.clone();
+        copy.name.clone_from(&self.name);
+        copy.application.clone_from(&self.application);
+        copy.topic.min_insync_replicas = self.topic.min_insync_replicas;
+        copy.topic.unclean = self.topic.unclean;
+        copy.topic.properties.clone_from(&self.topic.properties);
+        copy.workload.client.clone_from(&self.workload.client);
+        copy.workload.acks = self.workload.acks;
+        copy.workload.idempotence = self.workload.idempotence;
+        copy.workload.retries = self.workload.retries;
+        copy.workload.in_flight = self.workload.in_flight;
+        copy.workload.commits = self.workload.commits;
+        copy.workload.properties.clone_from(&self.workload.properties);
+        *self == copy
     }
 
     /// The plan's client, and those of its matrix.
     pub fn clients(&self) -> BTreeSet<Client> {
-        let axes = ["client", "workload.client"].map(|axis| self.matrix.get(axis));
-        let values = axes.into_iter().flatten().flatten();
+        let axes = ["client", "workload.client"];
+        let values = axes.into_iter().filter_map(|axis| self.matrix.get(axis)).flatten();
         let clients = values.filter_map(|value| value.clone().try_into().ok());
         clients.chain([self.workload.client.clone()]).collect()
     }

@@ -67,15 +67,8 @@ pub fn load_with(
     let mut table: toml::Table = toml::from_str(text).map_err(toml_error)?;
     program::add_defaults(&mut table);
     let mut locator = Locator { file, text, root: spanned.into_inner(), set: Vec::new() };
-    for (path, option) in present::paths(present) {
-        if let Some((section, key)) = path.split_once('.')
-            && let Some(toml::Value::Table(section)) = table.get_mut(section)
-        {
-            section.remove(key);
-        }
-        locator.set.push((path.to_string(), option.to_string()));
-    }
-    apply(overrides, &mut table, &mut locator)?;
+    remove_replaced_keys(present, &mut table, &mut locator);
+    apply_overrides(overrides, &mut table, &mut locator)?;
     let (plan, warnings) = resolve(&table, present, &locator)?;
     let (cells, impossible) = cells::expand(&plan, &table, present, &locator)?;
     Ok(Loaded { plan, warnings, cells, impossible })
@@ -88,7 +81,7 @@ pub fn load_with(
 pub fn load_target(overrides: &[Override]) -> Result<Target, PlanError> {
     let mut locator = Locator { file: "[target]", text: "", root: DeTable::new(), set: Vec::new() };
     let mut table = toml::Table::new();
-    apply(overrides, &mut table, &mut locator)?;
+    apply_overrides(overrides, &mut table, &mut locator)?;
     validate::resolve_target(deserialize(&table, locator.file)?.target, &locator)
 }
 
@@ -110,7 +103,19 @@ pub fn cluster_schema(generator: SchemaGenerator) -> Schema {
     generator.into_root_schema_for::<Cluster>()
 }
 
-fn apply(
+/// Removes the keys of the file that the application's settings replace.
+fn remove_replaced_keys(present: &Present, table: &mut toml::Table, locator: &mut Locator<'_>) {
+    for (path, option) in present::paths(present) {
+        if let Some((section, key)) = path.split_once('.')
+            && let Some(toml::Value::Table(section)) = table.get_mut(section)
+        {
+            section.remove(key);
+        }
+        locator.set.push((path.to_string(), option.to_string()));
+    }
+}
+
+fn apply_overrides(
     overrides: &[Override],
     table: &mut toml::Table,
     locator: &mut Locator<'_>,
@@ -120,6 +125,7 @@ fn apply(
         let path = axis::set(table, &given.key, given.value.clone())
             .map_err(|message| single_error(Problem::without_location(&origin, message, None)))?;
         cells::remove_axis(table, &path);
+        // Checked after each override, so that an error names the option that caused it.
         deserialize(table, &origin)?;
         locator.set.push((path, origin));
     }
@@ -133,7 +139,7 @@ fn deserialize(table: &toml::Table, origin: &str) -> Result<RawPlan, PlanError> 
     })
 }
 
-/// Checks a table that was parsed before.
+/// Validates the table of a plan and fills in its defaults. Returns the plan and its warnings.
 fn resolve(
     table: &toml::Table,
     present: &Present,
@@ -198,6 +204,7 @@ fn explain(message: &str) -> (String, Option<String>) {
     } else {
         return (message, None);
     };
+    // Serde puts the unknown word in backticks, and after it each expected name.
     let quoted: Vec<&str> = message.split('`').skip(1).step_by(2).collect();
     match quoted.split_first() {
         Some((word, names)) if !names.is_empty() => {

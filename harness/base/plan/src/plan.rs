@@ -53,20 +53,21 @@ pub struct Plan {
     pub limits: Limits,
     #[serde(skip_serializing_if = "Objectives::is_empty")]
     pub objectives: Objectives,
-    /// With a mirror, the other fields describe cluster A.
+    /// A second cluster, B, and the mirror to it. With one, the other fields describe cluster A.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mirror: Option<Mirror>,
-    /// With a program, the workload only shows what the cluster does meanwhile.
+    /// A program of the user. With one, the workload only shows what the cluster does meanwhile.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<Program>,
-    /// Other crates use [`Plan::faults`], which includes those of recipes and mixes.
+    /// The single faults. Other crates use [`Plan::faults`], which adds those of recipes and mixes.
     #[serde(rename = "fault", skip_serializing_if = "Vec::is_empty")]
     pub(crate) faults: Vec<PlannedFault>,
     #[serde(rename = "recipe", skip_serializing_if = "Vec::is_empty")]
     pub(crate) recipes: Vec<PlannedRecipe>,
     #[serde(rename = "mix", skip_serializing_if = "Vec::is_empty")]
     pub(crate) mixes: Vec<Mix>,
-    /// Not printed: the keys have the values that were taken from it.
+    /// The application whose settings the plan tests. Not printed, because the other tables have
+    /// the values that were taken from it.
     #[serde(skip)]
     pub application: Application,
     /// Which optional faults were left out, and how to include them.
@@ -295,7 +296,8 @@ pub struct Topic {
     pub properties: BTreeMap<String, String>,
 }
 
-/// With these, a segment leaves the brokers within seconds. Kafka 4 allows no smaller segments.
+/// The properties of a tiered topic. With these, a segment leaves the brokers within seconds.
+/// Kafka 4 allows no smaller segments.
 const TIERED: [(&str, &str); 3] = [
     ("remote.storage.enable", "true"),
     ("segment.bytes", "1048576"),
@@ -335,7 +337,9 @@ impl Topic {
     pub fn share_of_fullest_broker(&self, bytes: u64) -> Option<u64> {
         let mut counts = BTreeMap::<i32, u64>::new();
         self.replicas.iter().flatten().for_each(|id| *counts.entry(*id).or_default() += 1);
-        Some(bytes.saturating_mul(counts.into_values().max()?) / self.replicas.len() as u64)
+        let most_replicas = counts.into_values().max()?;
+        let partitions = self.replicas.len() as u64;
+        Some(bytes.saturating_mul(most_replicas) / partitions)
     }
 
     /// All properties with which the topic is created, by Kafka's names.
@@ -656,7 +660,8 @@ impl Plan {
         all.take(self.workload.topics as usize).collect()
     }
 
-    /// How one of the run's topics is created.
+    /// The settings with which one of the run's topics is created: those of `[topic]`, and for the
+    /// untiered twin without those of tiered storage.
     pub fn topic_named(&self, name: &str) -> Topic {
         let mut topic = Topic { name: name.to_string(), ..self.topic.clone() };
         if topic.untiered_twin && self.loaded_topics().last() == Some(&topic.name) {
@@ -671,12 +676,17 @@ impl Plan {
 
     /// The plan as TOML with all defaults: `plan.resolved.toml`.
     pub fn to_toml(&self) -> String {
-        let own =
+        let mut text =
             toml::to_string(self).expect("a plan is tables, arrays, strings, numbers and booleans");
-        self.clusters().skip(1).fold(own, |text, (name, plan)| text + &plan.entries_to_toml(name))
+        // The faults of cluster A, which comes first, are in the text already.
+        for (name, plan) in self.clusters().skip(1) {
+            text += &plan.entries_to_toml(name);
+        }
+        text
     }
 
-    /// The duration of the run if every phase takes its maximum time.
+    /// The duration of the run if every phase takes its maximum time. `heal` applies twice: until
+    /// every fault is over, and until every partition has taken a write.
     pub fn duration_ms_max(&self) -> u64 {
         let time = &self.time;
         [time.setup, time.warm_up, time.baseline, time.run, time.heal, time.settle, time.check]

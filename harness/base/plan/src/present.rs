@@ -42,7 +42,7 @@ pub struct Present {
     pub topic: Option<PresentTopic>,
     pub producer: Option<PresentProducer>,
     pub consumer: Option<PresentConsumer>,
-    /// What no plan tests, each with the reason.
+    /// The settings that no plan tests, each with the reason.
     pub not_checked: Vec<String>,
     /// By the standard name of a property, the alias that the application's files use for it.
     pub user_names: BTreeMap<String, String>,
@@ -74,6 +74,7 @@ pub struct PresentTopic {
     pub replicas: Vec<Vec<i32>>,
     /// The settings that the topic does not inherit from the cluster.
     pub own: Properties,
+    /// All settings that are in effect: its own and the inherited ones.
     pub effective: Properties,
 }
 
@@ -95,7 +96,7 @@ pub struct PresentProducer {
     pub in_flight: u32,
     pub is_transactional: bool,
     pub native: Vec<NativeProperty>,
-    /// By librdkafka's names.
+    /// Its other properties, by librdkafka's names.
     pub properties: Properties,
 }
 
@@ -106,7 +107,7 @@ pub struct PresentConsumer {
     pub isolation: Isolation,
     pub group_protocol: GroupProtocol,
     pub native: Vec<NativeProperty>,
-    /// By librdkafka's names.
+    /// Its other properties, by librdkafka's names.
     pub properties: Properties,
 }
 
@@ -116,12 +117,12 @@ pub struct Application {
     pub sources: Sources,
     /// The plan has an application, and neither `--set` nor an axis has changed its settings.
     pub is_unchanged: bool,
-    /// Of the consumers of the load, by librdkafka's names. The final reads do not get them.
+    /// The properties of the load's consumers, by librdkafka's names; not used for the final reads.
     pub consumer_properties: Properties,
-    /// For a driver, by the names of its library.
+    /// The properties that a driver's producers get, by the names of its library.
     pub native_producer_properties: Properties,
     pub native_consumer_properties: Properties,
-    /// `None`: that of the workload.
+    /// The isolation level of the consumers. `None`: that of the workload.
     pub isolation: Option<Isolation>,
     /// In what the run differs from the application, each with the reason.
     pub not_checked: Vec<String>,

@@ -66,16 +66,17 @@ impl Schedule {
             // Each entry has its own random stream, so that another fault in the plan does not
             // change the draws of this one.
             let mut stream = Random::for_faults(seed, &format!("schedule/fault/{at}"));
-            for at_ms in times(&fault.trigger, &mut stream) {
+            for at_ms in draw_times(&fault.trigger, &mut stream) {
                 let kind = ItemKind::draw(fault, &mut stream);
-                drawn.push(item(at_ms, kind, plan, &mut stream).on(fault.partition));
+                let item = draw_item(at_ms, kind, plan, &mut stream);
+                drawn.push(item.with_partition(fault.partition));
             }
         }
         let mut recipes: Vec<Recipe> = Vec::new();
         for (at, recipe) in plan.recipes.iter().enumerate() {
             let mut stream = Random::for_faults(seed, &format!("schedule/recipe/{at}"));
-            for at_ms in times(&recipe.trigger, &mut stream) {
-                drawn.push(item(at_ms, ItemKind::Recipe(at), plan, &mut stream));
+            for at_ms in draw_times(&recipe.trigger, &mut stream) {
+                drawn.push(draw_item(at_ms, ItemKind::Recipe(at), plan, &mut stream));
             }
             recipes.push(recipe.into());
         }
@@ -86,16 +87,14 @@ impl Schedule {
             // same faults as a shorter one.
             let mut when = Random::for_faults(seed, &format!("schedule/mix/{at}/when"));
             let mut stream = Random::for_faults(seed, &format!("schedule/mix/{at}/what"));
-            for at_ms in times(&mix.recurrence, &mut when) {
+            for at_ms in draw_times(&mix.recurrence, &mut when) {
                 let (kind, partition) = match mix.draw(&mut stream) {
                     Choice::Nothing => (ItemKind::Nothing, None),
                     Choice::Fault(fault) => (ItemKind::draw(fault, &mut stream), fault.partition),
-                    Choice::Recipe(at) => (ItemKind::Recipe(first_recipe + at), None),
+                    Choice::Recipe(index) => (ItemKind::Recipe(first_recipe + index), None),
                 };
-                drawn.push(Item {
-                    mix: Some(at),
-                    ..item(at_ms, kind, plan, &mut stream).on(partition)
-                });
+                let item = draw_item(at_ms, kind, plan, &mut stream).with_partition(partition);
+                drawn.push(Item { mix: Some(at), ..item });
             }
         }
         // A stable sort: items that are due at the same time keep the order of the plan.
@@ -115,7 +114,8 @@ impl Schedule {
 }
 
 impl Item {
-    fn on(self, partition: Option<u32>) -> Item {
+    /// The item with the partition that the plan names, if it names one, instead of the drawn one.
+    fn with_partition(self, partition: Option<u32>) -> Item {
         Item { partition: partition.unwrap_or(self.partition), ..self }
     }
 }
@@ -156,7 +156,8 @@ impl<Trigger> From<&PlannedRecipe<Trigger>> for Recipe {
     }
 }
 
-fn item(at_ms: u64, kind: ItemKind, plan: &Plan, stream: &mut Random) -> Item {
+/// Draws the partition and the seed of an item. `first_fault` is set after all items are sorted.
+fn draw_item(at_ms: u64, kind: ItemKind, plan: &Plan, stream: &mut Random) -> Item {
     let partition = stream.below(u64::from(plan.topic.partitions)) as u32;
     Item { at_ms, first_fault: 0, partition, draw: stream.next(), mix: None, kind }
 }
@@ -170,7 +171,8 @@ impl Recurrence {
     }
 }
 
-fn times(recurrence: &Recurrence, stream: &mut Random) -> Vec<u64> {
+/// The times at which an entry is due, each delayed by a random jitter.
+fn draw_times(recurrence: &Recurrence, stream: &mut Random) -> Vec<u64> {
     recurrence.due_ms().map(|due_ms| due_ms + stream.between(0, recurrence.jitter.0)).collect()
 }
 
@@ -218,6 +220,7 @@ impl fmt::Display for Schedule {
     }
 }
 
+/// The text after a role that names its partition; empty for roles that have none.
 fn describe_target(item: &Item, on: &Role) -> String {
     match needs_partition(on) {
         true if *on == Role::Partition => format!(" {}", item.partition),
@@ -226,7 +229,7 @@ fn describe_target(item: &Item, on: &Role) -> String {
     }
 }
 
-/// Whether the role is one in a partition.
+/// Whether the role refers to a partition, as `leader` does.
 pub fn needs_partition(role: &Role) -> bool {
     match role {
         Role::Leader | Role::Follower | Role::Followers | Role::Successor => true,

@@ -40,6 +40,7 @@ macro_rules! file {
 /// `[program]` takes its defaults from it.
 pub const PROGRAM_PLAN: &str = file!("plans", "app");
 
+/// Lists the plans: by their names before the `;`, and by the names of seeded defects after it.
 macro_rules! plans {
     ($($name:literal)* ; $($defect:literal)*) => {
         &[

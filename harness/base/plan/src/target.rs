@@ -77,8 +77,8 @@ pub enum Event {
     Observed(Observation),
     /// Acknowledged sends since the run began, for each partition of the plan's topic.
     Acked { counts: Vec<u64> },
-    /// Whether what the observer does not watch has recovered from the faults: other topics, and
-    /// voters on other machines.
+    /// Whether other topics, and voters on other machines, have recovered from the faults. The
+    /// observer does not watch them.
     Others { have_recovered: bool },
     /// An `Inject`, `Pulse` or `Heal` was carried out. Only a probe shows whether it had an effect.
     Done { fault_id: u32, node: String },

@@ -251,6 +251,7 @@ impl FromStr for Drift {
         let wrong = || format!("`{text}` is not {DRIFT_EXPECTED}");
         let (sign, rest) = signed(text);
         let (thousandths, unit) = split(rest).ok_or_else(wrong)?;
+        // A thousandth of a percent is 10 ppm.
         let ppm = i64::try_from(thousandths).ok().and_then(|n| n.checked_mul(10 * sign));
         match ppm.and_then(|ppm| i32::try_from(ppm).ok()) {
             Some(ppm) if unit == "%" => Ok(Drift { ppm }),
@@ -283,6 +284,7 @@ impl FromStr for Share {
         let Some((thousandths, "%")) = split(text) else {
             return Err(format!("`{text}` is not {SHARE_EXPECTED}"));
         };
+        // A thousandth of a percent is 10 ppm.
         match u32::try_from(thousandths.saturating_mul(10)) {
             Ok(ppm) if ppm <= Share::WHOLE_PPM => Ok(Share { ppm }),
             _ => Err(format!("`{text}` is more than 100%")),
@@ -350,6 +352,7 @@ impl fmt::Display for SizeRange {
     }
 }
 
+/// Deserializes a `T` from a string with its `FromStr`.
 struct Text<T> {
     expected: &'static str,
     parsed: std::marker::PhantomData<T>,
@@ -387,6 +390,7 @@ macro_rules! schema {
 }
 pub(crate) use schema;
 
+/// Implements `Serialize`, `Deserialize` and `JsonSchema` for a type that plans write as a string.
 /// `$title`: what the reference calls the type.
 macro_rules! as_text {
     ($type:ty, $title:literal, $expected:expr) => {

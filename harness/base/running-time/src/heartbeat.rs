@@ -16,6 +16,7 @@ pub struct Pause {
 pub(crate) struct Heartbeat {
     /// The last heartbeat, in real time.
     last_ns: u64,
+    /// For how long the machine had been suspended at the last heartbeat.
     suspended_ns: u64,
     /// Real time that the clock left out.
     lost_ns: u64,

@@ -44,8 +44,8 @@ static PAUSES: Mutex<Vec<Pause>> = Mutex::new(Vec::new());
 static CHECKS: Mutex<Vec<Check>> = Mutex::new(Vec::new());
 static IS_STARTED: AtomicBool = AtomicBool::new(false);
 
-/// Something that the harness cannot run without. It blocks while that is not available; `false`:
-/// it is not needed any more.
+/// Checks something that the harness cannot run without, and blocks while that is not available.
+/// It returns whether it is still needed; after `false` it is removed.
 type Check = Box<dyn Fn() -> bool + Send>;
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -117,7 +117,7 @@ pub fn pause_count() -> usize {
     PAUSE_COUNT.load(Ordering::Acquire)
 }
 
-/// The pauses from this one on, in the order of time.
+/// The pauses from the one with this index on, in the order of time.
 pub fn pauses_since(index: usize) -> Vec<Pause> {
     lock(&PAUSES).get(index..).unwrap_or_default().to_vec()
 }

@@ -55,7 +55,8 @@ pub fn wait_for<T, E: Into<WaitError>>(
         {
             let pauses = crate::pauses_since(0);
             let pause = pauses.iter().rfind(|pause| pause.resumed == resumed);
-            // What had stopped with the harness may need as long to catch up.
+            // What had stopped with the harness may need as long to catch up. So `since` may be in
+            // the future, and no time elapses until then.
             since = resumed + pause.map_or(Duration::ZERO, |pause| pause.length);
             restarts += 1;
         }

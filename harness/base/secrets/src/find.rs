@@ -15,11 +15,12 @@ const NAMES: [&str; 9] = [
     "api-key",
     "access_key",
 ];
+/// What precedes the credentials in an authorization header.
 const SCHEMES: [&str; 2] = ["bearer ", ": basic "];
 /// Options and headers in commands, whose value follows after a blank.
 const OPTIONS: [&str; 7] =
     ["--password ", "--token ", "--secret ", "--api-key ", "sshpass -p ", "-api-key: ", "-token: "];
-/// The first one is a quote inside a quoted string.
+/// The quotes around a value. The first one is an escaped quote, inside a quoted string.
 const QUOTES: [&str; 3] = ["\\\"", "\"", "'"];
 
 pub struct Found {
@@ -34,58 +35,60 @@ pub fn is_secret_name(name: &str) -> bool {
     NAMES.iter().any(|end| name.ends_with(end))
 }
 
-/// In the order of the text, without overlaps.
+/// All values that look like secrets, in the order of the text and without overlaps.
 pub fn all(text: &str) -> Vec<Found> {
     let lower = text.to_ascii_lowercase();
-    let (mut all, mut next) = (Vec::new(), 0);
+    let (mut all, mut previous_end) = (Vec::new(), 0);
     for (label, _) in lower.char_indices() {
-        if label < next {
+        if label < previous_end {
             continue;
         }
-        let Some((rest, length)) = announced(&lower[label..]) else { continue };
-        // References, variables of a shell, and what is masked already.
-        if length > 0 && !rest.starts_with(['{', '$', '`', '=']) && !rest.starts_with(crate::MASK) {
+        let Some((rest, length)) = value_after_label(&lower[label..]) else { continue };
+        // Such as `{ env = "NAME" }`, or a variable or a command of a shell.
+        let is_reference = rest.starts_with(['{', '$', '`', '=']);
+        if length > 0 && !is_reference && !rest.starts_with(crate::MASK) {
             let start = text.len() - rest.len();
-            next = start + length;
-            all.push(Found { label, value: start..next });
+            previous_end = start + length;
+            all.push(Found { label, value: start..previous_end });
         }
     }
     all
 }
 
 /// If the text begins with a label: the text from its value on, and the length of that value.
-fn announced(text: &str) -> Option<(&str, usize)> {
+fn value_after_label(text: &str) -> Option<(&str, usize)> {
     let unquoted = |rest| str::trim_start_matches(rest, ['\\', '"', '\'']);
     if let Some(rest) = OPTIONS.iter().find_map(|option| text.strip_prefix(option)).map(unquoted) {
-        return Some((rest, word(rest).len()));
+        return Some((rest, first_word(rest).len()));
     }
     if let Some(rest) =
         [" -u ", " --user "].iter().find_map(|option| text.strip_prefix(option)).map(unquoted)
     {
-        let (user, password) = word(rest).split_once(':')?;
+        let (user, password) = first_word(rest).split_once(':')?;
         return Some((&rest[user.len() + 1..], password.len()));
     }
     if let Some(rest) = NAMES.iter().find_map(|name| text.strip_prefix(name)) {
-        return assigned(rest);
+        return assigned_value(rest);
     }
     if let Some(rest) = SCHEMES.iter().find_map(|scheme| text.strip_prefix(scheme)) {
         // Not "bearer token" in a sentence.
-        return (!crate::is_common(word(rest))).then_some((rest, word(rest).len()));
+        return (!crate::is_common(first_word(rest))).then_some((rest, first_word(rest).len()));
     }
+    // The password in `scheme://user:password@host/path`.
     let rest = text.strip_prefix("://")?;
-    let authority = word(rest).split('/').next()?;
+    let authority = first_word(rest).split('/').next()?;
     let (credentials, _host) = authority.rsplit_once('@')?;
     let (user, password) = credentials.split_once(':')?;
     Some((&rest[user.len() + 1..], password.len()))
 }
 
-/// `text`: what follows a name. After a colon only a quoted value counts, unlike in "invalid token:
-/// expired".
-fn assigned(text: &str) -> Option<(&str, usize)> {
+/// Like [`value_after_label`], for the `text` that follows a name: `=value`, `="value"` or
+/// `: "value"`. After a colon only a quoted value counts, so "invalid token: expired" has none.
+fn assigned_value(text: &str) -> Option<(&str, usize)> {
     let separated = text.trim_start_matches(['\\', '"', '\'']).trim_start_matches([' ', '\t']);
     let rest = separated.strip_prefix(['=', ':'])?.trim_start_matches([' ', '\t']);
     let Some(quote) = QUOTES.iter().find(|quote| rest.starts_with(**quote)) else {
-        return separated.starts_with('=').then(|| (rest, word(rest).len()));
+        return separated.starts_with('=').then(|| (rest, first_word(rest).len()));
     };
     let rest = &rest[quote.len()..];
     let line = rest.lines().next()?;
@@ -93,6 +96,6 @@ fn assigned(text: &str) -> Option<(&str, usize)> {
     Some((rest, ends.find(|at| !line[..*at].ends_with('\\')).unwrap_or(line.len())))
 }
 
-fn word(text: &str) -> &str {
+fn first_word(text: &str) -> &str {
     text.split(|c: char| c.is_whitespace() || "\"'\\".contains(c)).next().unwrap_or_default()
 }

@@ -26,16 +26,18 @@ const WORD_BYTES_MIN: usize = 4;
 /// Texts and their replacements, the longest first, because one secret may contain another.
 type Replacements = BTreeMap<(Reverse<usize>, String), String>;
 
+/// The secrets that are masked in all text.
 static EVERYWHERE: RwLock<Replacements> = RwLock::new(BTreeMap::new());
-/// Values that may also be a key, a name or a number of a stored run, which must stay readable.
+/// The secrets that only [`mask_foreign`] masks. In highwater's own text, they may also be a key, a
+/// name or a number of a stored run, which must stay readable.
 static IN_FOREIGN_TEXT: RwLock<Replacements> = RwLock::new(BTreeMap::new());
 
-/// Masks this value from now on; of a key in PEM format each line.
+/// Masks this value from now on. If it has several lines, like a key in PEM format, each is masked.
 pub fn register(value: &str) {
     register_found(value);
     for line in value.lines().map(str::trim).filter(|line| !line.starts_with("-----")) {
         match is_common(line) {
-            true => add_word(line),
+            true => add_for_foreign_text(line),
             false => add(&EVERYWHERE, line, ""),
         }
     }
@@ -47,9 +49,9 @@ pub fn register_found(text: &str) {
     for found in find::all(text) {
         let (label, value) = (&text[found.label..found.value.start], &text[found.value]);
         add(&EVERYWHERE, value, label);
-        // As it is after a parser has read the string that contains it.
+        // The label loses its escapes when a parser reads the string that contains it.
         add(&EVERYWHERE, value, &label.replace('\\', ""));
-        add_word(value);
+        add_for_foreign_text(value);
     }
 }
 
@@ -59,7 +61,7 @@ pub fn register_process() {
     std::env::args_os().for_each(|argument| register_found(&argument.to_string_lossy()));
     for (name, value) in std::env::vars_os() {
         if is_secret_name(&name.to_string_lossy()) {
-            add_word(&value.to_string_lossy());
+            add_for_foreign_text(&value.to_string_lossy());
         }
     }
 }
@@ -93,10 +95,11 @@ pub fn mask_foreign(text: &str) -> String {
         text.replace_range(found.value, MASK);
     }
     let words = IN_FOREIGN_TEXT.read().unwrap_or_else(PoisonError::into_inner);
-    words.keys().fold(text, |text, (_, word)| without_word(text, word))
+    words.keys().fold(text, |text, (_, word)| mask_word(text, word))
 }
 
-fn without_word(mut text: String, word: &str) -> String {
+/// Masks `word` in the text. A common word stays where it is part of a longer name or of a path.
+fn mask_word(mut text: String, word: &str) -> String {
     let continues = |c: char| is_common(word) && (c.is_alphanumeric() || "-_./".contains(c));
     let is_whole = |at: &usize| {
         !text[..*at].ends_with(continues) && !text[at + word.len()..].starts_with(continues)
@@ -113,13 +116,13 @@ fn is_common(value: &str) -> bool {
     value.len() < 6 || (value.len() < 16 && is_word_or_number)
 }
 
-fn add_word(value: &str) {
+fn add_for_foreign_text(value: &str) {
     if value.len() >= WORD_BYTES_MIN {
         add(&IN_FOREIGN_TEXT, value, "");
     }
 }
 
-/// The value is masked where it follows `label`.
+/// Adds the replacements that mask the value where it follows `label`, in each spelling.
 fn add(to: &RwLock<Replacements>, value: &str, label: &str) {
     let mut replacements = to.write().unwrap_or_else(PoisonError::into_inner);
     for (label, value) in spellings(label).into_iter().zip(spellings(value)) {
@@ -128,7 +131,7 @@ fn add(to: &RwLock<Replacements>, value: &str, label: &str) {
     }
 }
 
-/// As it is, and as in JSON or TOML, in HTML, and in XML.
+/// The text as it is, and as it is escaped in JSON or TOML, in HTML, and in XML.
 fn spellings(text: &str) -> [String; 4] {
     let escaped = |characters: &str, escapes: &[&str]| {
         let pairs = characters.chars().zip(escapes);

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use toml::Value;
 
 pub fn app(args: AppArgs, quiet: bool) -> Result<ExitCode> {
-    let set = SetArgs { overrides: [program(&args), args.set.overrides].concat() };
+    let set = SetArgs { overrides: [program_overrides(&args), args.set.overrides].concat() };
     let run = RunArgs {
         plan: Some(plans::APP.into()),
         seed: args.seed,
@@ -21,11 +21,11 @@ pub fn app(args: AppArgs, quiet: bool) -> Result<ExitCode> {
         options: PlanOptions { set, software: args.software, ..PlanOptions::default() },
         output: args.output,
     };
-    super::run::run_repeated_by(&run, quiet, |seed| again(args.seed.is_some(), seed))
+    super::run::run_repeated_by(&run, quiet, |seed| repeat_command(args.seed.is_some(), seed))
 }
 
 /// The keys of `[program]` that the options stand for.
-fn program(args: &AppArgs) -> Vec<Override> {
+fn program_overrides(args: &AppArgs) -> Vec<Override> {
     let text = |value: &Option<String>| value.clone().map(Value::from);
     let list = |names: &[String]| (!names.is_empty()).then(|| Value::from(names.to_vec()));
     let command = Vec::from_iter(args.command.iter().map(|word| plans::quoted(word))).join(" ");
@@ -57,7 +57,7 @@ fn program(args: &AppArgs) -> Vec<Override> {
 }
 
 /// The command line of this process, with its seed.
-fn again(has_seed: bool, seed: u64) -> String {
+fn repeat_command(has_seed: bool, seed: u64) -> String {
     let mut words = Vec::from_iter(std::env::args().skip(1).map(|word| plans::quoted(&word)));
     if !has_seed {
         let end = words.iter().position(|word| word == "--").unwrap_or(words.len());

@@ -1,4 +1,4 @@
-//! `highwater audit`.
+//! `highwater audit`: finds the risks of a running cluster, and with `--prove` shows them on twins.
 
 use crate::cli::{AuditArgs, FailAuditOn};
 use crate::plan_options::{ClusterArgs, PlanOptions, SoftwareArgs};
@@ -46,7 +46,7 @@ fn running_cluster(cluster: ClusterArgs) -> Result<plan::Target> {
     audits::cluster(&PlanOptions { cluster, ..PlanOptions::default() }.overrides()?)
 }
 
-/// The exit code says only whether a signal has ended the proofs.
+/// Runs the twins of the findings. The exit code says only whether a signal has ended that.
 fn prove(args: &AuditArgs, store: &Store, stored: &mut Stored, quiet: bool) -> Result<Exit> {
     let software = SoftwareArgs { target: None, kafka: args.twins.clone() };
     let twins = PlanOptions { software, ..PlanOptions::default() };

@@ -87,16 +87,16 @@ fn check_all(args: &CheckArgs) -> Vec<Result<Checked>> {
 
 fn check_path(path: &Path, args: &CheckArgs) -> Result<Checked> {
     if path.is_dir() {
-        return run_directory(path);
+        return check_run_directory(path);
     }
     let format = Format::detect(path)?;
     if history_file::holds_operations(path, format)? {
-        return history_of_operations(path, format, args);
+        return check_operations(path, format, args);
     }
-    bare_history(path, format)
+    check_bare_history(path, format)
 }
 
-fn run_directory(path: &Path) -> Result<Checked> {
+fn check_run_directory(path: &Path) -> Result<Checked> {
     if !path.join("run.json").is_file()
         && let Some(instead) = history_file::instead_of_directory(path)
     {
@@ -113,19 +113,19 @@ fn run_directory(path: &Path) -> Result<Checked> {
 
 /// A history without its run has checks and no promises: nothing says which settings and faults
 /// there were.
-fn bare_history(path: &Path, format: Format) -> Result<Checked> {
+fn check_bare_history(path: &Path, format: Format) -> Result<Checked> {
     let directory = path.parent().unwrap_or(Path::new("."));
     let mut checker = checker_over(directory, checker::Options::default());
-    let cut = history_file::events(path, format, |time, event| {
+    let why_truncated = history_file::events(path, format, |time, event| {
         checker.feed(&time, &event);
         Ok(())
     })?;
-    if let Some(because) = &cut {
+    if let Some(because) = &why_truncated {
         checker.history_is_truncated(because);
     }
     let report = checker.finish();
-    let remarks = Remarks { cut, warnings: report.warnings, not_understood: None };
-    checked(path, &report.checks, remarks, log_name, record_name)
+    let remarks = Remarks { why_truncated, warnings: report.warnings, not_understood: None };
+    summarize(path, &report.checks, remarks, log_name, record_name)
 }
 
 fn log_name(finding: &Finding) -> serde_json::Value {
@@ -137,7 +137,7 @@ fn record_name(id: &RecordId) -> serde_json::Value {
 }
 
 /// Checks a history of Jepsen's Kafka workload.
-fn history_of_operations(path: &Path, format: Format, args: &CheckArgs) -> Result<Checked> {
+fn check_operations(path: &Path, format: Format, args: &CheckArgs) -> Result<Checked> {
     let mut checker = OperationChecker::new(checker::operations::Options {
         via: match args.via {
             ViaChoice::Assign => Via::Assign,
@@ -150,11 +150,11 @@ fn history_of_operations(path: &Path, format: Format, args: &CheckArgs) -> Resul
         }),
         ..checker::operations::Options::default()
     });
-    let (cut, names) = history_file::operations(path, format, |operation, _, line| {
+    let (why_truncated, names) = history_file::operations(path, format, |operation, _, line| {
         checker.feed_line(operation, line);
         Ok(())
     })?;
-    if let Some(because) = &cut {
+    if let Some(because) = &why_truncated {
         checker.history_is_truncated(because);
     }
     let report = checker.finish(&names);
@@ -164,30 +164,29 @@ fn history_of_operations(path: &Path, format: Format, args: &CheckArgs) -> Resul
     };
     let value = |id: &RecordId| json!(id.sequence);
     let (warnings, not_understood) = (report.warnings, report.not_understood);
-    checked(path, &report.checks, Remarks { cut, warnings, not_understood }, key, value)
+    summarize(path, &report.checks, Remarks { why_truncated, warnings, not_understood }, key, value)
 }
 
 /// What a history lacks, and its irregularities.
 struct Remarks {
-    /// Why it is truncated.
-    cut: Option<String>,
+    why_truncated: Option<String>,
     warnings: Vec<String>,
     not_understood: Option<NotUnderstood>,
 }
 
-/// The result for a history with these checks.
-fn checked(
+/// The result for a history with these checks. `key` and `value`: see [`add_common_fields`].
+fn summarize(
     path: &Path,
     checks: &[Check],
     remarks: Remarks,
     key: impl Fn(&Finding) -> serde_json::Value,
     value: impl Fn(&RecordId) -> serde_json::Value,
 ) -> Result<Checked> {
-    let Remarks { cut, warnings, not_understood } = remarks;
+    let Remarks { why_truncated, warnings, not_understood } = remarks;
     let any = |verdict: CheckVerdict| checks.iter().any(|check| check.verdict == verdict);
     let (verdict, exit) = if any(CheckVerdict::Invalid) {
         (CheckVerdict::Invalid, Exit::Broken)
-    } else if any(CheckVerdict::Unknown) || cut.is_some() {
+    } else if any(CheckVerdict::Unknown) || why_truncated.is_some() {
         (CheckVerdict::Unknown, Exit::Unknown)
     } else {
         (CheckVerdict::Valid, Exit::Held)
@@ -195,14 +194,13 @@ fn checked(
     let verdict = serde_json::to_value(verdict)?;
     let word = verdict.as_str().unwrap_or_default().to_uppercase();
     let mut text = format!("{word}  {}\n", path.display());
-    text.extend(cut.as_ref().map(|because| format!("  {because}\n")));
+    text.extend(why_truncated.as_ref().map(|because| format!("  {because}\n")));
     text.extend(not_understood.as_ref().map(left_out));
     text.extend(warnings.iter().map(|warning| format!("  note: {warning}\n")));
     text.push_str(&without_answer(checks));
     // Anomalies that are allowed are printed too, with the reason.
-    for check in
-        checks.iter().filter(|check| check.count > 0 || check.verdict == CheckVerdict::Invalid)
-    {
+    let is_shown = |check: &&Check| check.count > 0 || check.verdict == CheckVerdict::Invalid;
+    for check in checks.iter().filter(is_shown) {
         let because = check.because.as_deref().unwrap_or_default();
         text.push_str(&format!("  {:<20} {} {because}\n", check.name, check.count));
         let shown = if check.verdict == CheckVerdict::Valid { 1 } else { FINDINGS_SHOWN };
@@ -215,7 +213,7 @@ fn checked(
     let json = json!({
         "file": path,
         "verdict": verdict,
-        "cut": cut,
+        "cut": why_truncated,
         "not_understood": not_understood,
         "warnings": warnings,
         "checks": checks_json,
@@ -256,14 +254,15 @@ fn without_answer(checks: &[Check]) -> String {
 }
 
 /// Adds the fields to each finding that exist for any history: `key`, `offset`, `values` and `ops`.
+/// `key` names a finding's partition, and `value` a record, in the terms of the history's format.
 fn add_common_fields(
-    json: &mut serde_json::Value,
+    checks_json: &mut serde_json::Value,
     checks: &[Check],
     key: impl Fn(&Finding) -> serde_json::Value,
     value: impl Fn(&RecordId) -> serde_json::Value,
 ) -> Result<()> {
-    for (json, check) in json.as_array_mut().into_iter().flatten().zip(checks) {
-        let findings = json.get_mut("findings").and_then(|all| all.as_array_mut());
+    for (check_json, check) in checks_json.as_array_mut().into_iter().flatten().zip(checks) {
+        let findings = check_json.get_mut("findings").and_then(|all| all.as_array_mut());
         for (json, finding) in findings.into_iter().flatten().zip(&check.findings) {
             json["key"] = key(finding);
             json["offset"] = serde_json::json!(finding.first_offset);

@@ -62,7 +62,7 @@ pub fn cluster(command: ClusterCommand) -> Result<ExitCode> {
             let properties = properties.into_iter().map(|Property { name, value }| (name, value));
             let properties = properties.collect();
             let defects: Vec<String> = defect.into_iter().collect();
-            defects.iter().try_for_each(|name| super::run::known_defect(name))?;
+            defects.iter().try_for_each(|name| super::run::require_known_defect(name))?;
             let wall_ms = wall_ms();
             let cluster_id = cluster_id(0, wall_ms);
             let software = Bundled::new(defects, wall_ms as u64)?;
@@ -95,7 +95,7 @@ fn directory(store: &StoreArgs) -> PathBuf {
     store.root.join(".cluster")
 }
 
-/// `advice`: the end of the message if no cluster is up.
+/// Reads the state of the cluster. If none is up, the error ends with `advice`.
 fn load(store: &StoreArgs, advice: &str) -> Result<State> {
     let path = directory(store).join(FILE);
     let text = fs::read(&path).map_err(|_| {
@@ -114,7 +114,7 @@ fn up(layout: Layout, software: Bundled, store: &StoreArgs, json: bool) -> Resul
         );
         return Err(Refused::could_not_run(why).into());
     }
-    // The files of a failed attempt.
+    // A failed attempt may have left files.
     let _ = fs::remove_dir_all(&dir);
     let undo_dir = Store::at(&store.root).undo_dir();
     let undo = UndoLog::create(&undo_dir).with_context(|| {
@@ -124,7 +124,7 @@ fn up(layout: Layout, software: Bundled, store: &StoreArgs, json: bool) -> Resul
         )
     })?;
     let started = start(layout, software, &dir, undo.clone());
-    // `down` finds the processes in cluster.json. After an error, none is left.
+    // No undo record is needed: `down` finds the processes in cluster.json, and errors leave none.
     let finished = undo.finish();
     let state = started?;
     finished.context("cannot remove the undo records")?;
@@ -165,10 +165,8 @@ fn nodes(cluster: &Local) -> Result<BTreeMap<String, NodeState>> {
         })?;
         let (broker_port, controller_port) = cluster.ports(name).unwrap_or_default();
         let directory = cluster.node_dir(name).map(PathBuf::from).unwrap_or_default();
-        nodes.insert(
-            name.to_string(),
-            NodeState { process, broker_port, controller_port, directory },
-        );
+        let node = NodeState { process, broker_port, controller_port, directory };
+        nodes.insert(name.to_string(), node);
     }
     Ok(nodes)
 }
@@ -176,14 +174,14 @@ fn nodes(cluster: &Local) -> Result<BTreeMap<String, NodeState>> {
 fn status(store: &StoreArgs, json: bool) -> Result<ExitCode> {
     let state = load(store, "; start one with `highwater cluster up`")?;
     let mut admin = Admin::plaintext(&state.bootstrap, Duration::from_secs(2));
-    let (cluster, quorum) = (admin.cluster(None), admin.quorum());
+    let topics = admin.cluster(None).map(|cluster| cluster.topics).unwrap_or_default();
+    let quorum = admin.quorum();
     let mut out = secrets::stdout();
     if json {
         let nodes = BTreeMap::from_iter(state.nodes.iter().map(|(name, node)| {
             (name, json!({ "pid": node.process.pid, "alive": node.process.is_alive() }))
         }));
-        let topics = cluster.iter().flat_map(|cluster| &cluster.topics);
-        let topics = Vec::from_iter(topics.map(topic_json));
+        let topics = Vec::from_iter(topics.iter().map(topic_json));
         let quorum = quorum.ok().map(|QuorumState { leader, epoch, voters, .. }| {
             json!({ "leader": leader, "epoch": epoch, "voters": voters })
         });
@@ -197,12 +195,8 @@ fn status(store: &StoreArgs, json: bool) -> Result<ExitCode> {
     writeln!(out, "bootstrap {}", state.bootstrap)?;
     for (name, node) in &state.nodes {
         let alive = if node.process.is_alive() { "up" } else { "DOWN" };
-        writeln!(
-            out,
-            "{name:<4} {alive:<4} pid {:<8} {}",
-            node.process.pid,
-            node.directory.display()
-        )?;
+        let (pid, directory) = (node.process.pid, node.directory.display());
+        writeln!(out, "{name:<4} {alive:<4} pid {pid:<8} {directory}")?;
     }
     match quorum {
         Ok(QuorumState { leader, epoch, voters, .. }) => {
@@ -210,7 +204,7 @@ fn status(store: &StoreArgs, json: bool) -> Result<ExitCode> {
         }
         Err(error) => writeln!(out, "quorum unknown: {error}")?,
     }
-    for topic in cluster.map(|cluster| cluster.topics).unwrap_or_default() {
+    for topic in topics {
         for Partition { partition, leader, leader_epoch, isr, replicas, .. } in &topic.partitions {
             let leader = format!("leader {leader} epoch {leader_epoch}");
             writeln!(out, "{}-{partition} {leader} isr {isr:?} replicas {replicas:?}", topic.name)?;

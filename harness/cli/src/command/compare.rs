@@ -19,7 +19,7 @@ use targets::local::isolation;
 
 pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
     let name = args.plan.clone().unwrap_or_else(|| shipped::DEFAULT_COMPARISON.to_string());
-    // First, so that the user's cluster and `--set` take precedence.
+    // The overrides of `--quick` come first, so the user's cluster and `--set` take precedence.
     let quick = shipped::QUICK_COMPARISON.iter().filter(|_| args.quick);
     let mut overrides =
         Vec::from_iter(quick.map(|(key, text)| Override::parse(key, text).by_option("--quick")));
@@ -54,11 +54,13 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
     }
     args.options.fetch_kafka(progress)?;
     cells.iter().try_for_each(|cell| runner::fetch(&cell.plan, progress))?;
-    // Without root, a process can enter new namespaces only while it has a single thread. The runs
-    // that need them report an error.
+    // Without root, a process can enter new namespaces only while it has a single thread. If that
+    // fails, the runs that need them report the error.
     let mut entered = BTreeSet::new();
-    for cell in cells.iter().filter(|cell| entered.insert(cell.plan.needs())) {
-        let _ = isolation::enter(&cell.plan);
+    for cell in cells {
+        if entered.insert(cell.plan.needs()) {
+            let _ = isolation::enter(&cell.plan);
+        }
     }
     let interrupt = &Interrupt::install()?;
     let (seed, started_wall_ms) = (args.seed.unwrap_or_else(plans::drawn_seed), wall_ms());
@@ -70,7 +72,7 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
         target: whole.target.title(whole.target.kind.as_str()),
         seed,
         started_wall_ms,
-        again: again(&args, &name, seed),
+        again: repeat_command(&args, &name, seed),
         directory: directory.path().display().to_string(),
         versions: environment::versions(),
         machine: environment::machine(),
@@ -93,7 +95,7 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
     Ok(exit.into())
 }
 
-fn again(args: &CompareArgs, name: &str, seed: u64) -> String {
+fn repeat_command(args: &CompareArgs, name: &str, seed: u64) -> String {
     let plan = if args.quick { "--quick".to_string() } else { plans::quoted(name) };
     let mut words = vec!["highwater compare".to_string(), plan];
     words.extend(args.options.words());

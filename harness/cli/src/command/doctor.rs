@@ -41,12 +41,11 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
     let undo_dir = store.undo_dir();
     let mut out = console::terminal::stdout_unless(args.json.is_json);
     if args.clean {
-        let done = undo::clean(&undo_dir).with_context(|| {
+        let results = undo::clean(&undo_dir).with_context(|| {
             format!("cannot clean up the undo records in {}", undo_dir.display())
         })?;
-        let is_clean = done.iter().all(Result::is_ok);
-        let done: Vec<String> =
-            done.into_iter().map(|line| line.unwrap_or_else(|why| why)).collect();
+        let is_clean = results.iter().all(Result::is_ok);
+        let done = Vec::from_iter(results.into_iter().map(|line| line.unwrap_or_else(|why| why)));
         if args.json.is_json {
             serde_json::to_writer_pretty(&mut out, &json!({ "cleaned": done }))?;
             writeln!(out)?;
@@ -114,7 +113,7 @@ fn lift_quarantine(store: &Store, cluster: &str, is_json: bool) -> Result<ExitCo
     Ok(ExitCode::SUCCESS)
 }
 
-/// `word`: three letters.
+/// Prints the result of one check. `word`, such as "yes" or "no ", is three columns wide.
 fn write_line(out: &mut impl Write, word: &str, what: &str, how: &str) -> std::io::Result<()> {
     if what.len() <= COLUMN_BYTES && !how.contains('\n') {
         return writeln!(out, "{word}  {what:<COLUMN_BYTES$}  {how}");
@@ -123,15 +122,15 @@ fn write_line(out: &mut impl Write, word: &str, what: &str, how: &str) -> std::i
     how.lines().try_for_each(|line| writeln!(out, "       {line}"))
 }
 
-/// The nearest existing parent directory, with which a check needs to create nothing.
-fn existing(dir: &Path) -> &Path {
+/// `dir`, or its nearest parent that exists, so that a check needs to create nothing.
+fn existing_ancestor(dir: &Path) -> &Path {
     let above =
         dir.ancestors().find(|above| above.exists()).filter(|above| above != &Path::new(""));
     above.unwrap_or(Path::new("."))
 }
 
-fn can_be_written(dir: &Path) -> std::io::Result<()> {
-    let above = existing(dir);
+fn check_writable(dir: &Path) -> std::io::Result<()> {
+    let above = existing_ancestor(dir);
     if !above.is_dir() {
         return Err(std::io::Error::other(format!("{} is not a directory", above.display())));
     }
@@ -150,8 +149,8 @@ struct Ability {
 
 fn abilities(store: &Store, kafka_home: Option<&str>) -> Vec<Ability> {
     let mut abilities = vec![
-        able("bundled cluster", Ok("part of this binary, nothing to install".to_string())),
-        able(
+        ability("bundled cluster", Ok("part of this binary, nothing to install".to_string())),
+        ability(
             "Apache Kafka cluster",
             Kafka::find(kafka_home, 0)
                 .map(|kafka| format!("{}, {}", kafka.name(), kafka.distribution.java))
@@ -160,13 +159,11 @@ fn abilities(store: &Store, kafka_home: Option<&str>) -> Vec<Ability> {
     ];
     if let Ok(kafka) = Kafka::find(kafka_home, 0) {
         let how = "the JMX exporter is installed beside the jars".to_string();
-        abilities
-            .push(able("metrics of Apache Kafka", kafka.missing_metrics().map_or(Ok(how), Err)));
+        let metrics = kafka.missing_metrics().map_or(Ok(how), Err);
+        abilities.push(ability("metrics of Apache Kafka", metrics));
         let how = format!("Kafka Streams {} and javac", kafka.distribution.version);
-        abilities.push(able(
-            "workload streams",
-            streams::missing(&kafka.distribution).map_or(Ok(how), Err),
-        ));
+        let workload = streams::missing(&kafka.distribution).map_or(Ok(how), Err);
+        abilities.push(ability("workload streams", workload));
     }
     for need in Needs::ALL {
         let faults: Vec<&str> = need.faults().map(FaultName::as_str).collect();
@@ -186,19 +183,19 @@ fn abilities(store: &Store, kafka_home: Option<&str>) -> Vec<Ability> {
         };
         let how = possible
             .map(|()| if need == Needs::Cuts { how_cuts_work() } else { need.about().to_string() });
-        abilities.push(able(&format!("faults {}", faults.join(", ")), how));
+        abilities.push(ability(&format!("faults {}", faults.join(", ")), how));
     }
     let root = store.root().display();
-    abilities.push(able(
+    abilities.push(ability(
         "run directory",
-        can_be_written(store.root())
+        check_writable(store.root())
             .map(|()| format!("{root} is writable"))
             .map_err(|error| format!("{root}: {error}; choose another directory with --store")),
     ));
     let cores = runner::environment::cores();
     let wanted = format!("{cores} cores; the default plan needs two for its load");
     let enough = if cores >= 2 { Ok(wanted) } else { Err(wanted) };
-    abilities.push(able("three brokers, clients and checker", enough));
+    abilities.push(ability("three brokers, clients and checker", enough));
     abilities
 }
 
@@ -215,6 +212,6 @@ fn how_cuts_work() -> String {
     }
 }
 
-fn able(what: &str, how: Result<String, String>) -> Ability {
+fn ability(what: &str, how: Result<String, String>) -> Ability {
     Ability { what: what.to_string(), is_possible: how.is_ok(), how: how.unwrap_or_else(|why| why) }
 }

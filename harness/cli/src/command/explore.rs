@@ -1,4 +1,4 @@
-//! `highwater explore`.
+//! `highwater explore`: searches for bugs in rounds with drawn settings and faults.
 
 use crate::cli::ExploreArgs;
 use crate::plan_options::PlanOptions;
@@ -22,7 +22,7 @@ pub fn explore(args: &ExploreArgs, quiet: bool, is_verbose: bool) -> Result<Exit
     };
     let mut overrides = options.overrides()?;
     if let Some(defect) = &args.defect {
-        super::run::known_defect(defect)?;
+        super::run::require_known_defect(defect)?;
         overrides
             .push(Override::new("target.defects", vec![defect.as_str()]).by_option("--defect"));
     }

@@ -33,13 +33,13 @@ pub fn history(command: &HistoryCommand) -> Result<ExitCode> {
         }
     })?;
     let mut out = BufWriter::with_capacity(1 << 20, file);
-    let written = convert(from, source, target, &mut out).and_then(|cut| {
+    let written = convert(from, source, target, &mut out).and_then(|why_truncated| {
         out.flush().with_context(|| format!("cannot write {}", to.display()))?;
-        Ok(cut)
+        Ok(why_truncated)
     });
     match written {
-        Ok(cut) => {
-            if let Some(because) = cut {
+        Ok(why_truncated) => {
+            if let Some(because) = why_truncated {
                 note!("highwater: {because}; {} contains the part before that", to.display());
             }
             Ok(Exit::Held.into())
@@ -51,7 +51,7 @@ pub fn history(command: &HistoryCommand) -> Result<ExitCode> {
     }
 }
 
-/// Returns the reason if the source is truncated.
+/// Writes the history in the target format. Returns the reason if the source is truncated.
 fn convert(
     from: &Path,
     source: Format,
@@ -59,47 +59,47 @@ fn convert(
     out: &mut BufWriter<File>,
 ) -> Result<Option<String>> {
     let mut events = Events { format: target, encoder: Encoder::new(), bytes: Vec::new() };
-    let cut = match (source, target) {
+    let why_truncated = match (source, target) {
         (_, Format::Edn) if history_file::holds_operations(from, source)? => {
             let mut lines = EdnLines::new(out);
-            let (cut, _) = history_file::operations(from, source, |operation, names, _| {
+            let (truncation, _) = history_file::operations(from, source, |operation, names, _| {
                 lines.write(operation, names);
-                lines.failure()
+                lines.take_error()
             })?;
-            cut
+            truncation
         }
-        (_, Format::Edn) => return as_operations(from, source, EdnLines::new(out)),
+        (_, Format::Edn) => return write_as_operations(from, source, EdnLines::new(out)),
         (Format::Edn, _) => {
-            let (cut, _) = history_file::operations(from, source, |operation, names, _| {
+            let (truncation, _) = history_file::operations(from, source, |operation, names, _| {
                 let (time, event) = embedded::event_of(operation, names)
                     .context("an operation is too long for this format; EDN can represent it")?;
                 events.write(&time, &event, out)
             })?;
-            cut
+            truncation
         }
         _ => history_file::events(from, source, |time, event| events.write(&time, &event, out))?,
     };
     events.finish(out)?;
-    Ok(cut)
+    Ok(why_truncated)
 }
 
 /// Converts events to operations, and reports the events that are not part of any operation.
-fn as_operations(from: &Path, source: Format, mut lines: EdnLines) -> Result<Option<String>> {
+fn write_as_operations(from: &Path, source: Format, mut lines: EdnLines) -> Result<Option<String>> {
     let (mut converter, names) = (OperationConverter::new(), Names::default());
     let mut left_out: BTreeMap<&str, u64> = BTreeMap::new();
-    let cut = history_file::events(from, source, |time, event| {
+    let why_truncated = history_file::events(from, source, |time, event| {
         operations::omitted(&event, |what| *left_out.entry(what).or_default() += 1);
         converter.feed(&time, &event, |operation| lines.write(operation, &names));
-        lines.failure()
+        lines.take_error()
     })?;
     converter.finish(|operation| lines.write(operation, &names));
-    lines.failure()?;
+    lines.take_error()?;
     if !left_out.is_empty() {
         let all: Vec<String> =
             left_out.iter().map(|(what, count)| format!("{count} × {what}")).collect();
         note!("highwater: omitted, because EDN cannot represent it: {}", all.join(", "));
     }
-    Ok(cut)
+    Ok(why_truncated)
 }
 
 /// Writes events in the binary format or as JSON Lines.
@@ -129,8 +129,7 @@ impl Events {
     }
 }
 
-/// Writes operations as lines, for callbacks that cannot return an error: `failure` returns the
-/// first one.
+/// Writes operations as lines, for callbacks that cannot fail. It keeps the first error.
 struct EdnLines<'a> {
     out: &'a mut BufWriter<File>,
     text: String,
@@ -150,7 +149,7 @@ impl EdnLines<'_> {
         }
     }
 
-    fn failure(&mut self) -> Result<()> {
+    fn take_error(&mut self) -> Result<()> {
         Ok(std::mem::replace(&mut self.failed, Ok(()))?)
     }
 }

@@ -7,7 +7,10 @@ use metadata::defect::{Defect, Subsystem};
 use plan::{FaultName, shipped};
 use std::io::Write;
 use std::process::ExitCode;
-use store::Store;
+use store::{RunDir, Store};
+
+/// A longer name does not widen the first column.
+const NAME_COLUMNS_MAX: usize = 44;
 
 /// Names and descriptions.
 type Rows = Vec<(String, String)>;
@@ -56,7 +59,7 @@ pub fn list(args: &ListArgs) -> Result<ExitCode> {
         // Only the list of runs can be empty.
         note!("no runs in {}", args.store.root.display());
     }
-    let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0).min(44);
+    let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0).min(NAME_COLUMNS_MAX);
     for (name, about) in rows {
         writeln!(out, "{name:width$}  {about}")?;
     }
@@ -75,15 +78,14 @@ fn defects(json: bool, out: &mut impl Write) -> Result<ExitCode> {
                 "plan": shipped::plan_for_defect(defect.name()).map(|plan| plan.name),
             })
         };
-        serde_json::to_writer_pretty(
-            &mut *out,
-            &Defect::all().iter().map(row).collect::<Vec<_>>(),
-        )?;
+        let rows = Vec::from_iter(Defect::all().iter().map(row));
+        serde_json::to_writer_pretty(&mut *out, &rows)?;
         writeln!(out)?;
         return Ok(ExitCode::SUCCESS);
     }
     let width = Defect::all().iter().map(|defect| defect.name().len()).max().unwrap_or(0);
     for subsystem in Subsystem::ALL {
+        // Only a subsystem with defects gets a heading.
         let mut heading = Some(subsystem.name());
         for defect in Defect::all().iter().filter(|defect| defect.subsystem() == subsystem) {
             if let Some(heading) = heading.take() {
@@ -115,8 +117,7 @@ fn checks() -> Rows {
 }
 
 fn runs(store: &Store) -> Rows {
-    let about = |run: &store::RunDir| match run.read_json::<model::verdict::Verdict>("verdict.json")
-    {
+    let about = |run: &RunDir| match run.read_json::<model::verdict::Verdict>("verdict.json") {
         Ok(verdict) => format!("{}: {}", verdict.verdict.as_str(), verdict.because),
         Err(_) => "no verdict: it was interrupted or is still running".to_string(),
     };

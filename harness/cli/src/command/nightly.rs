@@ -15,7 +15,7 @@ pub fn nightly(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
     let options = Options {
         plans: &args.plans,
         overrides: &|| {
-            // Here, a failed fetch is an error of the night, and is in its summary.
+            // The fetch is in this callback, so that its error is in the night's summary.
             if !args.dry_run {
                 args.options.fetch_kafka(args.output.progress.unless(quiet))?;
             }
@@ -40,12 +40,10 @@ pub fn nightly(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
     }
     let browser = args.output.browser();
     let mut archive = Archive::open(&args.output.store.root, true).inspect_err(|error| {
-        // A missing message looks like a night without findings.
+        // Without a message, this would look like a night without findings.
         let date = reports::formatting::date(wall_ms());
-        send(
-            &args.notify,
-            &format!("**unknown** · {date}\n- the night could not run: {error:#}\n"),
-        );
+        let summary = format!("**unknown** · {date}\n- the night could not run: {error:#}\n");
+        send(&args.notify, &summary);
     })?;
     let ended = night::run(&options, &mut archive);
     let exit = finish(&args, &mut archive)?;
@@ -75,7 +73,7 @@ fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
     let text = format!("{text}report   {}\n", archive.directory.join(INDEX).display());
     let verdict = archive.verdict_without_accepted();
     let night = archive.night();
-    // An error alone is on stderr already.
+    // A night with nothing but an error is not printed: the error is on stderr already.
     let has_result = night.error.is_none() || !night.runs.is_empty() || !night.open.is_empty();
     // The summary must be sent also if it cannot be printed.
     if has_result && let Err(error) = args.output.print(night, &text) {
@@ -91,11 +89,13 @@ fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
         true => Exit::Broken,
         false => Exit::for_verdict(verdict).worst(Exit::for_objectives(night.objectives())),
     };
-    let audits = night.audits.iter().filter(|_| args.fail_on.contains(&FailOn::Risk));
-    Ok(audits.map(|audit| super::audit::exit_of(audit.status)).fold(exit, Exit::worst))
+    if !args.fail_on.contains(&FailOn::Risk) {
+        return Ok(exit);
+    }
+    Ok(night.audits.iter().map(|audit| super::audit::exit_of(audit.status)).fold(exit, Exit::worst))
 }
 
-/// A summary that cannot be sent changes nothing else.
+/// Sends the summary to each target of `--notify`. A failure is only printed.
 fn send(notify: &[String], summary: &str) {
     for to in notify {
         if let Err(why) = notify::send(to, summary) {

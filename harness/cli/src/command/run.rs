@@ -14,10 +14,10 @@ use targets::external;
 use targets::local::isolation;
 
 pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
-    run_repeated_by(&args, quiet, |seed| again(&args, seed))
+    run_repeated_by(&args, quiet, |seed| repeat_command(&args, seed))
 }
 
-/// `again`: the command that repeats the run with this seed.
+/// Loads the plan and runs it. `again` returns the command that repeats the run with a given seed.
 pub(super) fn run_repeated_by(
     args: &RunArgs,
     quiet: bool,
@@ -40,7 +40,7 @@ pub(super) fn run_repeated_by(
     let mut plan = found.loaded.plan;
     plans::is_one(&plan, &name, "run")?;
     if let Some(defect) = &args.defect {
-        known_defect(defect)?;
+        require_known_defect(defect)?;
         if plan.target.kind != TargetKind::Bundled {
             let message = "--defect applies to the bundled broker only; remove it or the option \
                            that selects another target";
@@ -55,7 +55,7 @@ pub(super) fn run_repeated_by(
     {
         note!("note: {name} provokes a seeded defect, which is off; enable it with --defect");
     }
-    plan.target.defects.iter().try_for_each(|name| known_defect(name))?;
+    plan.target.defects.iter().try_for_each(|name| require_known_defect(name))?;
     let seed = args.seed.unwrap_or_else(plans::drawn_seed);
     if args.dry_run {
         dry_run(&plan, seed, args)?;
@@ -65,7 +65,7 @@ pub(super) fn run_repeated_by(
     args.options.fetch_kafka(args.output.progress.unless(quiet))?;
     runner::fetch(&plan, args.output.progress.unless(quiet))?;
     let store = args.output.store();
-    // Before the process has a second thread.
+    // Namespaces must be entered before the process has a second thread.
     let namespaces = isolation::enter(&plan)?;
     let interrupt = Interrupt::install()?;
     let finished = runner::run(Request {
@@ -83,7 +83,7 @@ pub(super) fn run_repeated_by(
     })?;
     let mut text = reports::text::run(&finished.facts);
     if let Some(defect) = &args.defect
-        && let Some(hint) = undetected(defect, &name, finished.facts.verdict.verdict)
+        && let Some(hint) = hint_if_missed(defect, &name, finished.facts.verdict.verdict)
     {
         text += &format!("{hint}\n");
     }
@@ -146,7 +146,8 @@ fn schedules(plan: &plan::Plan, seed: u64) -> String {
     plan.clusters().map(describe).collect()
 }
 
-/// For a dry run, which starts nothing on other machines and fetches no brokers.
+/// Says whether the client's driver accepts the workload. A dry run starts nothing on other
+/// machines and fetches no brokers, so a driver that needs either is not checked.
 fn about_driver(plan: &plan::Plan, args: &RunArgs) -> Result<String> {
     let client = &plan.workload.client;
     Ok(if client.is_built_in() {
@@ -166,7 +167,7 @@ fn commented(text: &str) -> String {
     text.lines().map(|line| format!("# {line}\n")).collect()
 }
 
-pub(super) fn known_defect(name: &str) -> Result<()> {
+pub(super) fn require_known_defect(name: &str) -> Result<()> {
     if Defect::all().iter().any(|defect| defect.name() == name) {
         return Ok(());
     }
@@ -176,7 +177,7 @@ pub(super) fn known_defect(name: &str) -> Result<()> {
 
 /// What to run instead of `plan`, which did not detect the defect. `None`: it did, or no better
 /// plan is known.
-fn undetected(defect: &str, plan: &str, verdict: VerdictKind) -> Option<String> {
+fn hint_if_missed(defect: &str, plan: &str, verdict: VerdictKind) -> Option<String> {
     let has_better = shipped::plan_for_defect(defect).is_some_and(|better| better.name != plan);
     (has_better && verdict != VerdictKind::Broken).then(|| {
         format!(
@@ -189,12 +190,12 @@ fn undetected(defect: &str, plan: &str, verdict: VerdictKind) -> Option<String> 
 /// The shipped plan that provokes the defect; without one the default plan, which may not detect
 /// it.
 fn plan_of_defect(defect: &str) -> Result<&'static str> {
-    known_defect(defect)?;
+    require_known_defect(defect)?;
     Ok(shipped::plan_for_defect(defect).map_or(shipped::DEFAULT_PLAN, |plan| plan.name))
 }
 
 /// The command that repeats the fault schedule.
-fn again(args: &RunArgs, seed: u64) -> String {
+fn repeat_command(args: &RunArgs, seed: u64) -> String {
     let mut words = vec!["highwater".to_string(), "run".to_string()];
     words.extend(args.plan.as_deref().map(plans::quoted));
     if let Some(defect) = &args.defect {
@@ -208,7 +209,7 @@ fn again(args: &RunArgs, seed: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{plan_of_defect, undetected};
+    use super::{hint_if_missed, plan_of_defect};
     use metadata::defect::Defect;
     use model::verdict::VerdictKind;
     use plan::shipped;
@@ -227,11 +228,11 @@ mod tests {
 
     #[test]
     fn a_plan_that_does_not_detect_the_defect_refers_to_the_one_that_does() {
-        let hint = undetected("ack-before-isr", "smoke", VerdictKind::Held).expect("a hint");
+        let hint = hint_if_missed("ack-before-isr", "smoke", VerdictKind::Held).expect("a hint");
         assert!(hint.contains("`highwater run --defect ack-before-isr`"), "{hint}");
-        assert_eq!(undetected("ack-before-isr", "smoke", VerdictKind::Broken), None);
-        let own = undetected("ack-before-isr", "defect-ack-before-isr", VerdictKind::Held);
+        assert_eq!(hint_if_missed("ack-before-isr", "smoke", VerdictKind::Broken), None);
+        let own = hint_if_missed("ack-before-isr", "defect-ack-before-isr", VerdictKind::Held);
         assert_eq!(own, None);
-        assert_eq!(undetected("unsynced-vote", "smoke", VerdictKind::Held), None);
+        assert_eq!(hint_if_missed("unsynced-vote", "smoke", VerdictKind::Held), None);
     }
 }

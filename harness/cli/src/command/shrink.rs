@@ -1,4 +1,4 @@
-//! `highwater shrink`.
+//! `highwater shrink`: reduces a broken run to a short plan that reproduces its failure.
 
 use crate::cli::ShrinkArgs;
 use anyhow::Result;

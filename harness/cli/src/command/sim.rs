@@ -12,6 +12,7 @@ use reports::formatting::counted;
 use runner::environment::{IS_OPTIMISED, cores};
 use scenario::Scenario;
 use serde::Serialize;
+use sim::recording::coverage::STATES;
 use sim::run::{Outcome, run, run_plan};
 use sim::search::tally::{FailedSchedule, Tally};
 use std::collections::BTreeMap;
@@ -27,6 +28,8 @@ use std::time::{Duration, Instant};
 const SCHEDULES: u64 = 1_000;
 /// The maximum number of runs to shrink one failure.
 const SHRINK_RUNS_MAX: u32 = 400;
+/// The most failed schedules that are printed; `--json` has all of them.
+const FAILURES_SHOWN: usize = 20;
 /// The time between two progress lines.
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 
@@ -59,7 +62,7 @@ struct StoredFailure {
 }
 
 pub fn sim(args: &SimArgs, quiet: bool) -> Result<ExitCode> {
-    args.defect.iter().try_for_each(|defect| super::run::known_defect(defect))?;
+    args.defect.iter().try_for_each(|defect| super::run::require_known_defect(defect))?;
     let subject = subject(args)?;
     // Panics of the simulated broker are caught and reported with their seed, so the default hook
     // must not print them as well.
@@ -67,7 +70,7 @@ pub fn sim(args: &SimArgs, quiet: bool) -> Result<ExitCode> {
     if let Some(file) = &args.replay {
         return replay(file, args);
     }
-    campaign(&subject, args, quiet)
+    run_campaign(&subject, args, quiet)
 }
 
 /// What each seed runs.
@@ -124,7 +127,7 @@ fn subject(args: &SimArgs) -> Result<Subject> {
     Ok(Subject::Plan { plan: Box::new(plan), name: name.clone(), check_invariants })
 }
 
-fn campaign(subject: &Subject, args: &SimArgs, quiet: bool) -> Result<ExitCode> {
+fn run_campaign(subject: &Subject, args: &SimArgs, quiet: bool) -> Result<ExitCode> {
     let interrupt = Interrupt::install()?;
     let seeds = seeds(args);
     let deadline = args.budget.map(|budget| Instant::now() + budget);
@@ -156,7 +159,7 @@ fn campaign(subject: &Subject, args: &SimArgs, quiet: bool) -> Result<ExitCode> 
             });
         }
         if !quiet && !args.json.is_json {
-            scope.spawn(|| state.report(began, seeds.end));
+            scope.spawn(|| state.print_progress(began, seeds.end));
         }
     });
     let wall = began.elapsed();
@@ -169,6 +172,7 @@ fn campaign(subject: &Subject, args: &SimArgs, quiet: bool) -> Result<ExitCode> 
     Ok(if tally.failed.is_empty() { Exit::Held } else { Exit::Broken }.into())
 }
 
+/// What the threads that run the schedules share.
 struct Campaign {
     next: AtomicU64,
     stopped: AtomicBool,
@@ -180,7 +184,7 @@ impl Campaign {
         self.tally.lock().expect("no thread panicked while holding the lock")
     }
 
-    fn report(&self, began: Instant, end: u64) {
+    fn print_progress(&self, began: Instant, end: u64) {
         let mut last_report = Instant::now();
         while !self.stopped.load(Ordering::Relaxed) && self.next.load(Ordering::Relaxed) < end {
             std::thread::sleep(Duration::from_millis(100));
@@ -314,14 +318,10 @@ fn print(
         writeln!(out, "           {}", reports::facts::SPEED_CAVEAT)?;
     }
     writeln!(out, "  load     {} acknowledged sends", tally.acknowledged)?;
-    writeln!(
-        out,
-        "  states   {} of {} reached",
-        sim::recording::coverage::STATES.len() - tally.unreached().len(),
-        sim::recording::coverage::STATES.len()
-    )?;
+    let reached = STATES.len() - tally.unreached().len();
+    writeln!(out, "  states   {reached} of {} reached", STATES.len())?;
     if args.states {
-        for (state, about) in sim::recording::coverage::STATES {
+        for (state, about) in STATES {
             let count = tally.states.get(state).copied().unwrap_or(0);
             writeln!(out, "           {count:>10}  {state}  ({about})")?;
         }
@@ -329,7 +329,7 @@ fn print(
         writeln!(out, "           not reached: {}", tally.unreached().join(", "))?;
     }
     writeln!(out, "  trace    {:016x}", tally.trace_hash)?;
-    for failed in tally.failed.values().take(20) {
+    for failed in tally.failed.values().take(FAILURES_SHOWN) {
         writeln!(
             out,
             "  seed {} failed {} at {:.3} s (simulated): {}",

@@ -1,4 +1,4 @@
-//! `highwater watch`.
+//! `highwater watch`: runs the load without faults on a running cluster, while others act on it.
 
 use crate::cli::WatchArgs;
 use crate::plan_options::PlanOptions;
@@ -19,8 +19,8 @@ pub fn watch(args: WatchArgs, quiet: bool) -> Result<ExitCode> {
 
     let mut words = options.words();
     words.extend(args.time.map(|time| format!("--time {time}")));
-    // The command's arguments may be secrets.
-    words.extend(command.first().map(|_| "-- COMMAND".into()));
+    // The command that repeats the watch leaves out the user's, whose arguments may be secrets.
+    words.extend((!command.is_empty()).then(|| "-- COMMAND".to_string()));
     // A bar has no known end, and would overwrite the output of the command.
     let progress = ProgressMode::Lines.unless(quiet || args.output.progress == ProgressMode::None);
     runner::fetch(&found.loaded.plan, progress)?;
@@ -43,6 +43,7 @@ pub fn watch(args: WatchArgs, quiet: bool) -> Result<ExitCode> {
     args.output.print(&finished.facts.verdict_json(), &reports::text::run(&finished.facts))?;
     browser.show(&finished.run.file("report.html"));
     let exit = super::run::exit_of(&finished, args.fail_on);
+    // If the user's command has failed, a watch in which nothing else went wrong does not pass.
     match watch.failure.get() {
         Some(why) if finished.exit == Exit::Held && exit != Exit::Broken => {
             Err(Refused::could_not_run(why).into())

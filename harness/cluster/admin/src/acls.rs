@@ -38,7 +38,7 @@ const OPERATIONS: [&str; 12] = [
 pub struct TopicAcl {
     pub principal: String,
     pub host: String,
-    /// By Kafka's name.
+    /// Kafka's name of the operation, such as `READ`.
     pub operation: &'static str,
     pub allow: bool,
 }

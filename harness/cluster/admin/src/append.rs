@@ -2,6 +2,7 @@
 
 use crate::connection::{Admin, AdminError, Api};
 use crate::describe::{check, topic_name};
+use crate::topics::NO_LEADER_EPOCH;
 use wire::batch::{BatchBuilder, Compression};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::produce_response::PartitionProduceResponse;
@@ -22,26 +23,26 @@ impl Admin {
         acks: i16,
         wall_ms: i64,
     ) -> Result<i64, AdminError> {
-        let request = one_record(topic, 0, wall_ms).with_acks(acks);
+        let request = one_record_request(topic, 0, wall_ms).with_acks(acks);
         let (address, response) = self.send_to_broker(leader, Api::PRODUCE, &request)?;
-        appended(&address, response).map(|result| result.base_offset)
+        produce_result(&address, response).map(|result| result.base_offset)
     }
 }
 
 /// A request with acks=1. The record has a key, because the topic may be compacted.
-pub(crate) fn one_record(topic: &str, partition: u32, wall_ms: i64) -> ProduceRequest {
+pub(crate) fn one_record_request(topic: &str, partition: u32, wall_ms: i64) -> ProduceRequest {
     let mut batch = BatchBuilder::new(Compression::None);
     batch.append(wall_ms, Some(b"highwater"), Some(b""), &[]);
     let data = PartitionProduceData::default()
         .with_index(partition as i32)
-        .with_records(Some(batch.build(0, -1)));
+        .with_records(Some(batch.build(0, NO_LEADER_EPOCH)));
     let topic =
         TopicProduceData::default().with_name(topic_name(topic)).with_partition_data(vec![data]);
     ProduceRequest::default().with_acks(1).with_timeout_ms(TIMEOUT_MS).with_topic_data(vec![topic])
 }
 
-/// The result of [`one_record`].
-pub(crate) fn appended(
+/// The partition's result in the response to [`one_record_request`], or its error.
+pub(crate) fn produce_result(
     address: &str,
     response: ProduceResponse,
 ) -> Result<PartitionProduceResponse, AdminError> {

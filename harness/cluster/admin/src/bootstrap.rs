@@ -2,8 +2,8 @@
 
 use security::Security;
 
-/// Some brokers of a cluster. Addresses never travel without the cluster's TLS and SASL, so no
-/// client can omit them.
+/// Some brokers of a cluster. The addresses are always passed together with the cluster's TLS and
+/// SASL settings, so that no client can omit those.
 #[derive(Clone, Debug)]
 pub struct Bootstrap {
     servers: String,
@@ -16,7 +16,7 @@ impl Bootstrap {
         Bootstrap { servers: servers.to_string(), security }
     }
 
-    /// Of a cluster without TLS and SASL.
+    /// The brokers of a cluster without TLS and SASL.
     pub fn plaintext(servers: &str) -> Bootstrap {
         Bootstrap::new(servers, Security::default())
     }

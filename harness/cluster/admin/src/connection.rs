@@ -98,12 +98,12 @@ struct Connection {
     correlation_id: i32,
 }
 
-/// The versions that a broker supports, by API key.
+/// The lowest and the highest version that a broker supports, by API key.
 type Versions = BTreeMap<i16, (i16, i16)>;
 
 /// An admin client of one cluster.
 pub struct Admin {
-    /// In the order in which requests try them.
+    /// The addresses of the bootstrap brokers, in the order in which requests try them.
     bootstrap: Vec<String>,
     opener: Opener,
     timeout: Duration,
@@ -115,7 +115,7 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// Of a cluster without TLS and SASL. `servers`: `host:port`, separated by commas.
+    /// A client of a cluster without TLS and SASL. `servers`: `host:port`, separated by commas.
     pub fn plaintext(servers: &str, timeout: Duration) -> Self {
         Admin::new(&Bootstrap::plaintext(servers), timeout)
     }
@@ -171,12 +171,15 @@ impl Admin {
     /// The active controller of a cluster with ZooKeeper, whose brokers do not forward requests to
     /// it. `None`: there is no ZooKeeper.
     pub(crate) fn zookeeper_controller(&mut self) -> Result<Option<i32>, AdminError> {
+        // The APIs of any one broker show whether there is ZooKeeper, so one connection suffices.
         for address in self.bootstrap.clone() {
             if !self.versions.is_empty() {
                 break;
             }
             match self.connect(&address) {
-                Ok(connection) => drop(self.connections.insert(address, connection)),
+                Ok(connection) => {
+                    self.connections.insert(address, connection);
+                }
                 Err(_) => self.ask_last(address),
             }
         }
@@ -208,7 +211,8 @@ impl Admin {
 
     /// Tries the bootstrap brokers in turn. A broker that failed is tried last by later requests,
     /// because it may be stalled for long. One that only lacks the API keeps its place. Its error
-    /// is returned if no other broker responds, because it names the cause.
+    /// is returned if no other broker responds, because it names the cause. If `is_final` accepts
+    /// an error, no further broker is tried.
     fn send_in_turn<Q: Encodable, A: Guarded>(
         &mut self,
         api: Api,
@@ -277,10 +281,9 @@ impl Admin {
         api: Api,
         request: &Q,
     ) -> Result<A, AdminError> {
-        let was_idle = self.connections.contains_key(address);
-        let first = self.send_once(address, api, request);
-        match first {
-            Err(AdminError::Unreachable { .. }) if was_idle => {
+        let was_open = self.connections.contains_key(address);
+        match self.send_once(address, api, request) {
+            Err(AdminError::Unreachable { .. }) if was_open => {
                 self.send_once(address, api, request)
             }
             other => other,
@@ -293,7 +296,7 @@ impl Admin {
         api: Api,
         request: &Q,
     ) -> Result<A, AdminError> {
-        // A broker that is known to lack the API is not connected: it may be stalled.
+        // Fail before connecting if the broker is known to lack the API: it may be stalled.
         self.version(address, api)?;
         let mut connection = match self.connections.remove(address).filter(Connection::has_session)
         {
@@ -354,7 +357,8 @@ impl Admin {
     }
 }
 
-/// An API, and the versions that this client supports.
+/// An API, and the versions that this client supports. An API has several constants if some uses
+/// need newer versions; the comment of a constant says what its versions offer.
 #[derive(Clone, Copy, Debug)]
 pub struct Api {
     pub(crate) key: i16,
@@ -369,9 +373,8 @@ impl Api {
     }
     /// Only for single records that do not belong to the workload.
     pub const PRODUCE: Api = Api::new(0, "Produce", 3, 9);
-    /// By the names of the topics.
-    /// Without tagged fields: kfake sends one of version 16 in version 12, which the decoder
-    /// rejects.
+    /// These versions name their topics, and have no tagged fields: in version 12, kfake sends a
+    /// tagged field of version 16, which the decoder rejects.
     pub const FETCH: Api = Api::new(1, "Fetch", 4, 11);
     /// With the isolation level, for the last stable offset.
     pub const LIST_OFFSETS: Api = Api::new(2, "ListOffsets", 2, 7);
@@ -443,6 +446,7 @@ impl Api {
 }
 
 impl Connection {
+    /// Asks the broker which versions it supports.
     fn negotiate(&mut self, address: &str, timeout: Duration) -> Result<Versions, AdminError> {
         // Every broker supports version 0.
         let request = ApiVersionsRequest::default();
@@ -452,6 +456,7 @@ impl Connection {
         Ok(versions.map(|api| (api.api_key, (api.min_version, api.max_version))).collect())
     }
 
+    /// Writes one request, and reads and decodes its response.
     fn exchange<Q: Encodable, A: Guarded>(
         &mut self,
         address: &str,
@@ -460,12 +465,12 @@ impl Connection {
         version: i16,
         request: &Q,
     ) -> Result<A, AdminError> {
-        let protocol = |reason: String| AdminError::Protocol {
+        let protocol_error = |reason: String| AdminError::Protocol {
             address: address.to_string(),
             api: api.name,
             reason,
         };
-        let unreachable = |error: std::io::Error| match error.kind() {
+        let io_error = |error: std::io::Error| match error.kind() {
             ErrorKind::TimedOut | ErrorKind::WouldBlock => AdminError::TimedOut {
                 address: address.to_string(),
                 api: api.name,
@@ -483,23 +488,24 @@ impl Connection {
             "highwater",
             request,
         )
-        .map_err(|error| protocol(error.to_string()))?;
+        .map_err(|error| protocol_error(error.to_string()))?;
         let deadline = Instant::now() + timeout;
-        self.stream.socket().set_write_timeout(Some(timeout)).map_err(unreachable)?;
+        self.stream.socket().set_write_timeout(Some(timeout)).map_err(io_error)?;
         let frame = [&(frame.len() as u32).to_be_bytes(), &frame[..]].concat();
-        self.stream.write_all(&frame).map_err(unreachable)?;
-        let mut response = self.read_frame(deadline).map_err(unreachable)?;
+        self.stream.write_all(&frame).map_err(io_error)?;
+        let mut response = self.read_frame(deadline).map_err(io_error)?;
         let correlation_id = wire::frame::read_response_head(&mut response, api.key, version)
-            .map_err(|error| protocol(error.to_string()))?;
+            .map_err(|error| protocol_error(error.to_string()))?;
         if correlation_id != self.correlation_id {
-            return Err(protocol(format!(
+            return Err(protocol_error(format!(
                 "the response is to request {correlation_id}, not to {}",
                 self.correlation_id
             )));
         }
-        // Kafka's clients ignore bytes after a message, and librdkafka's mock cluster sends one.
+        // `decode_request` ignores bytes after the message, as Kafka's clients do. librdkafka's
+        // mock cluster sends one.
         wire::frame::decode_request(&mut response, version)
-            .map_err(|error| protocol(error.to_string()))
+            .map_err(|error| protocol_error(error.to_string()))
     }
 
     fn read_frame(&mut self, deadline: Instant) -> std::io::Result<Bytes> {

@@ -16,7 +16,8 @@ pub(crate) trait ControllerResponse: Guarded {
     fn is_not_controller(&self) -> bool;
 }
 
-/// Each row names the parts of a response that have error codes.
+/// Implements [`ControllerResponse`]. Each line has a type, and the parts of such a response that
+/// have error codes.
 macro_rules! controller_responses {
     ($($message:ty: |$response:ident| $parts:expr;)+) => {
         $(impl ControllerResponse for $message {

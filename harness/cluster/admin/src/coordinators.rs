@@ -53,12 +53,15 @@ impl Admin {
             response => response?,
         };
         let found = response.coordinators.iter().map(|coordinator| {
-            (coordinator.key.to_string(), available(coordinator.error_code, coordinator.node_id))
+            (
+                coordinator.key.to_string(),
+                coordinator_id(coordinator.error_code, coordinator.node_id),
+            )
         });
         Ok(found.collect())
     }
 
-    /// For brokers that accept only one key in a request.
+    /// The coordinator of one key, with the request that old brokers support too.
     pub(crate) fn coordinator(
         &mut self,
         key_type: KeyType,
@@ -69,7 +72,7 @@ impl Admin {
             .with_key(StrBytes::from_string(key.to_string()));
         let (_, response): (_, FindCoordinatorResponse) =
             self.send_to_any(Api::FIND_COORDINATOR, &request)?;
-        Ok(available(response.error_code, response.node_id))
+        Ok(coordinator_id(response.error_code, response.node_id))
     }
 
     /// The ids of all groups that the account may describe.
@@ -96,7 +99,8 @@ impl Admin {
         if groups.is_empty() {
             return Ok(());
         }
-        let forgotten: Vec<_> =
+        // A failure to remove a group's setting is returned only after the groups are deleted.
+        let cleanups: Vec<_> =
             groups.iter().map(|group| self.forget_share_group_start(group)).collect();
         let began = Instant::now();
         while let Err(error) = self.delete_at_coordinators(groups) {
@@ -106,7 +110,7 @@ impl Admin {
             }
             std::thread::park_timeout(RETRY_INTERVAL);
         }
-        forgotten.into_iter().collect()
+        cleanups.into_iter().collect()
     }
 
     fn delete_at_coordinators(&mut self, groups: &[String]) -> Result<(), AdminError> {
@@ -127,6 +131,6 @@ impl Admin {
     }
 }
 
-fn available(error_code: i16, coordinator: BrokerId) -> Option<i32> {
+fn coordinator_id(error_code: i16, coordinator: BrokerId) -> Option<i32> {
     Some(coordinator.0).filter(|id| error_code == 0 && *id >= 0)
 }

@@ -173,7 +173,7 @@ impl Admin {
         self.cluster_and_failed_topics(topics).map(|(cluster, _)| cluster)
     }
 
-    /// The same, and the names of the topics that are left out because they have an error.
+    /// Like [`Admin::cluster`], with the names of the topics that are left out because of an error.
     ///
     /// # Errors
     /// No broker responds.
@@ -270,7 +270,7 @@ impl Admin {
             for topic in &response.topics {
                 if topic.error_code != ErrorCode::UnknownTopicOrPartition as i16 {
                     check(&address, api, topic.error_code, None)?;
-                    add_page(&mut found, topic_described(topic))?;
+                    add_page(&mut found, topic_of_page(topic))?;
                 }
             }
             let Some(next) = response.next_cursor else { return Ok(found) };
@@ -302,18 +302,9 @@ impl Admin {
             }
             state => state?,
         };
-        let ids = |replicas: &[ReplicaState]| {
+        let replica_ids = |replicas: &[ReplicaState]| {
             replicas.iter().map(|replica| replica.replica_id.0).collect()
         };
-        // The leader's own entry has its current time. After its clock was set back, Kafka keeps
-        // the later times of the others (`LeaderState.ReplicaState.updateFollowerState`).
-        let newest_ms = state.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max();
-        let silent = state.current_voters.iter().filter(|voter| {
-            voter.replica_id != state.leader_id
-                && newest_ms.is_some_and(|newest| {
-                    newest.saturating_sub(voter.last_fetch_timestamp) > VOTER_SILENT_MS
-                })
-        });
         let replicas = state.current_voters.iter().chain(&state.observers);
         Ok(QuorumState {
             last_fetch_ms: replicas
@@ -324,12 +315,12 @@ impl Admin {
                 .iter()
                 .map(|voter| (voter.replica_id.0, voter.log_end_offset))
                 .collect(),
-            silent_voters: silent.map(|voter| voter.replica_id.0).collect(),
+            silent_voters: silent_voters(&state),
             leader: state.leader_id.0,
             epoch: state.leader_epoch,
             high_watermark: state.high_watermark,
-            voters: ids(&state.current_voters),
-            observers: ids(&state.observers),
+            voters: replica_ids(&state.current_voters),
+            observers: replica_ids(&state.observers),
         })
     }
 
@@ -368,10 +359,10 @@ impl Admin {
 
     fn described_brokers(&mut self) -> Result<Vec<Broker>, AdminError> {
         let request = DescribeClusterRequest::default();
-        let fenced = request.clone().with_include_fenced_brokers(true);
-        let reported = self.send_to_any(Api::DESCRIBE_CLUSTER_FENCED, &fenced);
-        let reported = reported.or_else(|_| self.send_to_any(Api::DESCRIBE_CLUSTER, &request))?;
-        let (address, response): (_, DescribeClusterResponse) = reported;
+        let with_fenced = request.clone().with_include_fenced_brokers(true);
+        let (address, response): (_, DescribeClusterResponse) = self
+            .send_to_any(Api::DESCRIBE_CLUSTER_FENCED, &with_fenced)
+            .or_else(|_| self.send_to_any(Api::DESCRIBE_CLUSTER, &request))?;
         check(
             &address,
             Api::DESCRIBE_CLUSTER,
@@ -408,7 +399,7 @@ impl Admin {
         for result in &mut response.results {
             result.configs.retain(|setting| !INHERITED_SOURCES.contains(&setting.config_source));
         }
-        let own = settings_answer(address, response)?.into_iter();
+        let own = settings_of_response(address, response)?.into_iter();
         Ok(own.filter_map(|(name, setting)| Some((name, setting.value?))).collect())
     }
 
@@ -443,7 +434,7 @@ impl Admin {
     ) -> Result<BTreeMap<String, String>, AdminError> {
         let request = settings_request(resource_type, name);
         let (address, response) = self.send_to_any(Api::DESCRIBE_CONFIGS, &request)?;
-        let reported = settings_answer(address, response)?;
+        let reported = settings_of_response(address, response)?;
         Ok(reported
             .into_iter()
             .filter_map(|(name, setting)| Some((name, setting.value?)))
@@ -469,8 +460,21 @@ impl Admin {
     ) -> Result<BTreeMap<String, BrokerSetting>, AdminError> {
         let request = settings_request(resource_type, name);
         let (address, response) = self.send_to_broker(broker, Api::DESCRIBE_CONFIGS, &request)?;
-        settings_answer(address, response)
+        settings_of_response(address, response)
     }
+}
+
+/// The followers whose last fetch is more than [`VOTER_SILENT_MS`] before the newest of any voter.
+fn silent_voters(state: &PartitionData) -> Vec<i32> {
+    // The leader's own entry has its current time. After its clock was set back, Kafka keeps
+    // the later times of the others (`LeaderState.ReplicaState.updateFollowerState`).
+    let fetch_times = state.current_voters.iter().map(|voter| voter.last_fetch_timestamp);
+    let Some(newest_ms) = fetch_times.max() else { return Vec::new() };
+    let silent = state.current_voters.iter().filter(|voter| {
+        voter.replica_id != state.leader_id
+            && newest_ms.saturating_sub(voter.last_fetch_timestamp) > VOTER_SILENT_MS
+    });
+    silent.map(|voter| voter.replica_id.0).collect()
 }
 
 /// A request for the state of the metadata quorum.
@@ -501,7 +505,7 @@ const DEFAULT_SOURCE: i8 = 5;
 /// The dynamic and static settings of brokers, and the default.
 const INHERITED_SOURCES: [i8; 4] = [2, 3, 4, DEFAULT_SOURCE];
 
-fn settings_answer(
+fn settings_of_response(
     address: String,
     response: DescribeConfigsResponse,
 ) -> Result<BTreeMap<String, BrokerSetting>, AdminError> {
@@ -533,7 +537,7 @@ fn topic_of_metadata(topic: &MetadataResponseTopic) -> Topic {
     sorted_topic(topic.name.as_ref(), topic.topic_id, topic.is_internal, partitions)
 }
 
-fn topic_described(topic: &DescribeTopicPartitionsResponseTopic) -> Topic {
+fn topic_of_page(topic: &DescribeTopicPartitionsResponseTopic) -> Topic {
     let partition = |state: &DescribeTopicPartitionsResponsePartition| Partition {
         partition: state.partition_index as u32,
         leader: state.leader_id.0,

@@ -12,7 +12,7 @@ use wire::messages::{
     GroupId, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse,
 };
 
-/// By topic and partition.
+/// The committed offsets of a group, by topic and partition.
 pub type GroupOffsets = BTreeMap<(String, u32), i64>;
 
 impl Admin {

@@ -57,7 +57,11 @@ impl Admin {
             response.finalized_features.iter().find(|feature| feature.name.as_str() == name);
         let is_supported =
             response.supported_features.iter().any(|feature| feature.name.as_str() == name);
-        Ok(finalized.map(|feature| feature.max_version_level).or(is_supported.then_some(0)))
+        Ok(match finalized {
+            Some(feature) => Some(feature.max_version_level),
+            None if is_supported => Some(0),
+            None => None,
+        })
     }
 
     /// The highest level of a feature that this broker supports. `None`: it does not have it.
@@ -84,7 +88,7 @@ impl Admin {
         let (address, response): (_, DescribeLogDirsResponse) =
             self.send_to_broker(broker, api, &request)?;
         check(&address, api, response.error_code, None)?;
-        // Before version 3, that is how a broker refuses an account.
+        // Before version 3, a broker refuses an account by returning no directories.
         if response.results.is_empty() {
             let reason = "it lists no log directory".to_string();
             return Err(AdminError::Protocol { address, api: api.name, reason });

@@ -11,17 +11,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The time between the two requests for the high watermark.
-const BETWEEN: Duration = Duration::from_millis(20);
+const WATERMARK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// By partition: the leader and its epoch.
 type Leaders = BTreeMap<u32, (i32, i32)>;
-/// By partition, or why a broker did not return it.
+/// By partition: an offset, or why the broker did not return it.
 type Offsets = BTreeMap<u32, Result<i64, WaitError>>;
 
-/// Adds the bounds of those of the topic's partitions that are known now.
+/// Determines the bounds of the partitions that are not in `known` yet, and adds them to it.
 ///
 /// # Errors
-/// Why one of the others is not known. It is fatal only if no retry can determine any of them.
+/// Some bounds are still unknown. The error is fatal only if no retry can determine any of them.
 pub fn determine(
     admin: &mut Admin,
     topic: &str,
@@ -33,15 +33,15 @@ pub fn determine(
     if wanted.is_empty() {
         return Ok(());
     }
-    let before = leaders(admin, topic)?;
-    let by_leader = by_leader(&before, &wanted);
-    let mut read = |spec| offsets(admin, topic, &by_leader, spec);
+    let before = read_leaders(admin, topic)?;
+    let by_leader = group_by_leader(&before, &wanted);
+    let mut read = |spec| read_offsets(admin, topic, &by_leader, spec);
     let mut starts = read(OffsetSpec::Earliest);
     let mut first_watermarks = read(OffsetSpec::Latest);
-    std::thread::park_timeout(BETWEEN);
+    std::thread::park_timeout(WATERMARK_INTERVAL);
     let mut second_watermarks = read(OffsetSpec::Latest);
     let mut log_ends = read(OffsetSpec::LogEnd);
-    let after = leaders(admin, topic)?;
+    let after = read_leaders(admin, topic)?;
     let mut reasons = Vec::new();
     for partition in wanted {
         let leader = before.get(&partition).copied();
@@ -55,23 +55,19 @@ pub fn determine(
         }
     }
     let count = reasons.len();
-    // Only if no partition can be determined any more, further attempts are useless.
-    let is_final = reasons.iter().all(|(_, reason)| matches!(reason, WaitError::Fatal(_)));
-    let Some((partition, WaitError::Retry(why) | WaitError::Fatal(why))) =
-        reasons.into_iter().next()
-    else {
-        return Ok(());
-    };
+    let is_fatal = reasons.iter().all(|(_, reason)| matches!(reason, WaitError::Fatal(_)));
+    let Some((partition, first_reason)) = reasons.into_iter().next() else { return Ok(()) };
+    let (WaitError::Retry(why) | WaitError::Fatal(why)) = first_reason;
     let why = format!("{count} of {partitions} partitions, such as {partition}: {why}");
-    Err(if is_final { WaitError::Fatal(why) } else { WaitError::Retry(why) })
+    Err(if is_fatal { WaitError::Fatal(why) } else { WaitError::Retry(why) })
 }
 
 /// The bounds of those partitions whose leaders respond now. Under load, they are not final.
 pub fn present(admin: &mut Admin, topic: &str) -> Vec<(u32, LogBounds)> {
-    let leaders = leaders(admin, topic).unwrap_or_default();
-    let by_leader = by_leader(&leaders, &Vec::from_iter(leaders.keys().copied()));
+    let leaders = read_leaders(admin, topic).unwrap_or_default();
+    let by_leader = group_by_leader(&leaders, &Vec::from_iter(leaders.keys().copied()));
     let [mut starts, mut ends] = [OffsetSpec::Earliest, OffsetSpec::Latest]
-        .map(|spec| offsets(admin, topic, &by_leader, spec));
+        .map(|spec| read_offsets(admin, topic, &by_leader, spec));
     let bounds = |(partition, (_, leader_epoch))| {
         let (start, end) = (starts.remove(&partition)?.ok()?, ends.remove(&partition)?.ok()?);
         Some((partition, LogBounds { leader_epoch, start, end }))
@@ -92,8 +88,8 @@ pub fn all_partitions(
     let partitions = topics.iter().flat_map(|topic| &topic.partitions);
     let leaders: Leaders =
         partitions.map(|state| (state.partition, (state.leader, state.leader_epoch))).collect();
-    let by_leader = by_leader(&leaders, &Vec::from_iter(leaders.keys().copied()));
-    let offsets = offsets(admin, topic, &by_leader, spec).into_iter();
+    let by_leader = group_by_leader(&leaders, &Vec::from_iter(leaders.keys().copied()));
+    let offsets = read_offsets(admin, topic, &by_leader, spec).into_iter();
     offsets.map(|(partition, offset)| Ok((partition, offset?))).collect()
 }
 
@@ -104,13 +100,13 @@ pub fn all_partitions(
 /// A high watermark stays below the log end offset, or a broker does not return an offset.
 pub fn check_replicated(admin: &mut Admin, topic: &str, partitions: u32) -> Result<(), WaitError> {
     let partitions: Vec<u32> = (0..partitions).collect();
-    let by_leader = by_leader(&leaders(admin, topic)?, &partitions);
-    let mut read = |spec| offsets(admin, topic, &by_leader, spec);
-    let (log_ends, mut befores) = (read(OffsetSpec::LogEnd), read(OffsetSpec::Latest));
-    std::thread::park_timeout(BETWEEN);
-    let mut afters = read(OffsetSpec::Latest);
+    let by_leader = group_by_leader(&read_leaders(admin, topic)?, &partitions);
+    let mut read = |spec| read_offsets(admin, topic, &by_leader, spec);
+    let (log_ends, mut first_watermarks) = (read(OffsetSpec::LogEnd), read(OffsetSpec::Latest));
+    std::thread::park_timeout(WATERMARK_INTERVAL);
+    let mut second_watermarks = read(OffsetSpec::Latest);
     for (partition, log_end) in log_ends {
-        let reads = befores.remove(&partition).zip(afters.remove(&partition));
+        let reads = first_watermarks.remove(&partition).zip(second_watermarks.remove(&partition));
         let Some((before, after)) = reads else { continue };
         let (log_end, before, after) = (log_end?, before?, after?);
         if after < log_end && after == before {
@@ -123,7 +119,8 @@ pub fn check_replicated(admin: &mut Admin, topic: &str, partitions: u32) -> Resu
     Ok(())
 }
 
-fn leaders(admin: &mut Admin, topic: &str) -> Result<Leaders, AdminError> {
+/// The leaders of those partitions that have one.
+fn read_leaders(admin: &mut Admin, topic: &str) -> Result<Leaders, AdminError> {
     let topics = admin.cluster(Some(&[topic]))?.topics;
     let partitions = topics.iter().flat_map(|topic| &topic.partitions);
     let led = partitions.filter(|partition| partition.leader >= 0);
@@ -131,7 +128,7 @@ fn leaders(admin: &mut Admin, topic: &str) -> Result<Leaders, AdminError> {
 }
 
 /// The wanted partitions that have a leader, by leader.
-fn by_leader(leaders: &Leaders, wanted: &[u32]) -> BTreeMap<i32, Vec<u32>> {
+fn group_by_leader(leaders: &Leaders, wanted: &[u32]) -> BTreeMap<i32, Vec<u32>> {
     let mut by_leader: BTreeMap<i32, Vec<u32>> = BTreeMap::new();
     for partition in wanted {
         if let Some((leader, _)) = leaders.get(partition) {
@@ -141,7 +138,7 @@ fn by_leader(leaders: &Leaders, wanted: &[u32]) -> BTreeMap<i32, Vec<u32>> {
     by_leader
 }
 
-fn offsets(
+fn read_offsets(
     admin: &mut Admin,
     topic: &str,
     by_leader: &BTreeMap<i32, Vec<u32>>,
@@ -150,20 +147,25 @@ fn offsets(
     let mut offsets = Offsets::new();
     for (leader, partitions) in by_leader {
         match admin.offsets(*leader, topic, partitions, spec) {
-            Ok(found) => offsets.extend(found.into_iter().map(|(partition, offset)| {
-                (partition, offset.map(|(offset, _)| offset).map_err(WaitError::from))
-            })),
-            Err(error) => offsets.extend(
-                partitions
-                    .iter()
-                    .map(|partition| (*partition, Err(WaitError::from(error.clone())))),
-            ),
+            Ok(results) => {
+                for (partition, result) in results {
+                    let offset = result.map(|(offset, _leader_epoch)| offset);
+                    offsets.insert(partition, offset.map_err(WaitError::from));
+                }
+            }
+            Err(error) => {
+                for partition in partitions {
+                    offsets.insert(*partition, Err(WaitError::from(error.clone())));
+                }
+            }
         }
     }
     offsets
 }
 
-/// `reads`: the start, the high watermark twice, and the leader's log end offset.
+/// The bounds of one partition, if they are stable. `reads` has the log start offset, the high
+/// watermark twice, and the leader's log end offset. `before` and `after` are the leader and its
+/// epoch before and after those reads.
 fn bounds_of(
     before: Option<(i32, i32)>,
     after: Option<(i32, i32)>,

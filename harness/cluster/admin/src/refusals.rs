@@ -61,7 +61,7 @@ pub fn explained(error: &AdminError, prefix: &str) -> String {
     advice.map_or_else(|| error.to_string(), |advice| format!("{error}\n{advice}"))
 }
 
-/// The same as the result of an attempt in a wait.
+/// Like [`explained`], as the error of one attempt in a wait: `Retry` if it is retriable.
 pub fn explained_attempt(error: &AdminError, prefix: &str) -> WaitError {
     let why = explained(error, prefix);
     if error.is_retriable() { WaitError::Retry(why) } else { WaitError::Fatal(why) }

@@ -74,6 +74,7 @@ impl Admin {
         let api = Api::DESCRIBE_SHARE_GROUP_OFFSETS;
         let mut coordinators = self.coordinators(KeyType::Group, &[group.to_string()])?;
         let Some(coordinator) = coordinators.remove(group).flatten() else {
+            // `check` turns this code into an error, so the empty map is never returned.
             let code = ErrorCode::CoordinatorNotAvailable.code();
             return check("the cluster", Api::FIND_COORDINATORS, code, None)
                 .map(|()| BTreeMap::new());

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// offset that it reported last: it may return with those segments.
 #[derive(Default)]
 pub struct TierObserver {
-    /// By partition and broker.
+    /// The local log start offset that each replica reported last, by partition and broker.
     local_starts: BTreeMap<(u32, i32), i64>,
 }
 
@@ -91,8 +91,9 @@ pub fn search(
     let is_led = |state: &Partition| state.partition == partition && state.leader >= 0;
     let Some(state) = partitions(admin, topic)?.into_iter().find(is_led) else { return Ok(None) };
     let mut ask = |spec| {
-        let leader = (state.leader, state.leader_epoch);
-        admin.offsets_in_epoch(leader, topic, &[partition], spec)?.remove(&partition).transpose()
+        let mut results =
+            admin.offsets_in_epoch(state.leader, state.leader_epoch, topic, &[partition], spec)?;
+        results.remove(&partition).transpose()
     };
     let end = ask(OffsetSpec::Latest)?;
     let found = ask(OffsetSpec::Timestamp(timestamp_ms))?;
@@ -108,7 +109,8 @@ fn partitions(admin: &mut Admin, topic: &str) -> Result<Vec<Partition>, AdminErr
     Ok(topics.into_iter().flat_map(|topic| topic.partitions).collect())
 }
 
-/// By partition, without those for which the broker has no offset.
+/// Reads one offset of each partition from a broker. A partition with an error, or without such an
+/// offset, is left out.
 fn offsets<'a>(
     admin: &mut Admin,
     broker: i32,
@@ -120,7 +122,13 @@ fn offsets<'a>(
     if partitions.is_empty() {
         return BTreeMap::new();
     }
-    let found = admin.offsets(broker, topic, &partitions, spec).unwrap_or_default();
-    let known = found.into_iter().filter_map(|(partition, found)| Some((partition, found.ok()?.0)));
-    known.filter(|(_, offset)| *offset >= 0).collect()
+    let mut known = BTreeMap::new();
+    for (partition, result) in admin.offsets(broker, topic, &partitions, spec).unwrap_or_default() {
+        if let Ok((offset, _leader_epoch)) = result
+            && offset >= 0
+        {
+            known.insert(partition, offset);
+        }
+    }
+    known
 }

@@ -1,7 +1,7 @@
 //! Reads the wall clock of a node: from the timestamp that a broker gives a record, or from the
 //! active controller.
 
-use crate::append::{appended, one_record};
+use crate::append::{one_record_request, produce_result};
 use crate::connection::{Admin, AdminError, Api};
 use crate::describe::{check, quorum_request, topic_name};
 use std::collections::BTreeMap;
@@ -34,6 +34,7 @@ impl Admin {
                 .with_name(StrBytes::from_static_str(name))
                 .with_value(Some(StrBytes::from_static_str(value)))
         });
+        // With assignments, the number of partitions and the replication factor must be -1.
         let topic = CreatableTopic::default()
             .with_name(topic_name(name))
             .with_num_partitions(-1)
@@ -60,8 +61,9 @@ impl Admin {
         topic: &str,
         partition: u32,
     ) -> Result<i64, AdminError> {
-        let response = self.send(address, Api::PRODUCE, &one_record(topic, partition, 0))?;
-        match appended(address, response)?.log_append_time_ms {
+        let response =
+            self.send(address, Api::PRODUCE, &one_record_request(topic, partition, 0))?;
+        match produce_result(address, response)?.log_append_time_ms {
             time_ms @ 0.. => Ok(time_ms),
             _ => Err(AdminError::Protocol {
                 address: address.to_string(),

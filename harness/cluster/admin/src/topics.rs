@@ -53,6 +53,15 @@ pub enum OffsetSpec {
 /// (Kafka's ListOffsetsRequest.DEBUGGING_REPLICA_ID).
 pub(crate) const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
 pub(crate) const CONSUMER: BrokerId = BrokerId(-1);
+pub(crate) const NO_LEADER_EPOCH: i32 = -1;
+
+// The timestamps with a special meaning in Kafka's ListOffsetsRequest.
+const LATEST: i64 = -1;
+const EARLIEST: i64 = -2;
+const EARLIEST_LOCAL: i64 = -4;
+const LATEST_TIERED: i64 = -5;
+
+const TIMEOUT_MS: i32 = 10_000;
 
 /// An offset and its leader epoch, or the error of that partition.
 pub type OffsetAndEpoch = Result<(i64, i32), AdminError>;
@@ -66,7 +75,8 @@ impl Admin {
         self.create_topic_on(topic, &[])
     }
 
-    /// The same, with each partition on its brokers in `placement`, unless that is empty.
+    /// Like [`Admin::create_topic`], with the brokers of each partition in `placement`. If that is
+    /// empty, the controller assigns the replicas.
     ///
     /// # Errors
     /// As [`Admin::create_topic`].
@@ -80,7 +90,7 @@ impl Admin {
                 .with_partition_index(partition)
                 .with_broker_ids(brokers.iter().copied().map(BrokerId).collect())
         });
-        // A request has either numbers or assignments.
+        // With assignments, the number of partitions and the replication factor must be -1.
         let (partitions, replicas) = match placement.is_empty() {
             false => (-1, -1),
             true => (topic.partitions as i32, topic.replication_factor as i16),
@@ -97,7 +107,7 @@ impl Admin {
             .with_assignments(assignments.collect())
             .with_configs(settings.collect());
         let request =
-            CreateTopicsRequest::default().with_topics(vec![creatable]).with_timeout_ms(10_000);
+            CreateTopicsRequest::default().with_topics(vec![creatable]).with_timeout_ms(TIMEOUT_MS);
         let (address, response): (_, CreateTopicsResponse) =
             self.send_to_controller(Api::CREATE_TOPICS, &request)?;
         let Some(result) = response.topics.first() else {
@@ -115,7 +125,7 @@ impl Admin {
     pub fn delete_topic_by_id(&mut self, id: [u8; 16]) -> Result<(), AdminError> {
         let state = DeleteTopicState::default().with_name(None).with_topic_id(Uuid::from_bytes(id));
         let request =
-            DeleteTopicsRequest::default().with_topics(vec![state]).with_timeout_ms(10_000);
+            DeleteTopicsRequest::default().with_topics(vec![state]).with_timeout_ms(TIMEOUT_MS);
         let api = Api::DELETE_TOPICS_BY_ID;
         let (address, response): (_, DeleteTopicsResponse) =
             self.send_to_controller(api, &request)?;
@@ -132,7 +142,7 @@ impl Admin {
     pub fn delete_topic(&mut self, name: &str) -> Result<(), AdminError> {
         let request = DeleteTopicsRequest::default()
             .with_topic_names(vec![topic_name(name)])
-            .with_timeout_ms(10_000);
+            .with_timeout_ms(TIMEOUT_MS);
         let (address, response): (_, DeleteTopicsResponse) =
             self.send_to_controller(Api::DELETE_TOPICS, &request)?;
         match response.responses.first() {
@@ -177,13 +187,15 @@ impl Admin {
         partitions: &[u32],
         spec: OffsetSpec,
     ) -> Result<BTreeMap<u32, OffsetAndEpoch>, AdminError> {
-        self.offsets_in_epoch((leader, -1), topic, partitions, spec)
+        self.offsets_in_epoch(leader, NO_LEADER_EPOCH, topic, partitions, spec)
     }
 
-    /// The same from a broker that refuses in any other leader epoch, unless that is -1.
+    /// Like [`Admin::offsets`], but the broker refuses if it is in another leader epoch. With
+    /// [`NO_LEADER_EPOCH`] it does not check that.
     pub(crate) fn offsets_in_epoch(
         &mut self,
-        (leader, leader_epoch): (i32, i32),
+        leader: i32,
+        leader_epoch: i32,
         topic: &str,
         partitions: &[u32],
         spec: OffsetSpec,
@@ -193,13 +205,13 @@ impl Admin {
             OffsetSpec::LastUploaded => Api::LIST_UPLOADED_OFFSETS,
             _ => Api::LIST_OFFSETS,
         };
-        let (timestamp, asker) = match spec {
-            OffsetSpec::Earliest => (-2, CONSUMER),
-            OffsetSpec::Latest | OffsetSpec::LastStable => (-1, CONSUMER),
-            OffsetSpec::LogStart => (-2, DEBUGGING_REPLICA),
-            OffsetSpec::LogEnd => (-1, DEBUGGING_REPLICA),
-            OffsetSpec::LocalLogStart => (-4, DEBUGGING_REPLICA),
-            OffsetSpec::LastUploaded => (-5, CONSUMER),
+        let (timestamp, replica_id) = match spec {
+            OffsetSpec::Earliest => (EARLIEST, CONSUMER),
+            OffsetSpec::Latest | OffsetSpec::LastStable => (LATEST, CONSUMER),
+            OffsetSpec::LogStart => (EARLIEST, DEBUGGING_REPLICA),
+            OffsetSpec::LogEnd => (LATEST, DEBUGGING_REPLICA),
+            OffsetSpec::LocalLogStart => (EARLIEST_LOCAL, DEBUGGING_REPLICA),
+            OffsetSpec::LastUploaded => (LATEST_TIERED, CONSUMER),
             OffsetSpec::Timestamp(timestamp_ms) => (timestamp_ms, CONSUMER),
         };
         let requested = |partition: &u32| {
@@ -215,7 +227,7 @@ impl Admin {
         ];
         let request = ListOffsetsRequest::default()
             .with_isolation_level(i8::from(spec == OffsetSpec::LastStable))
-            .with_replica_id(asker)
+            .with_replica_id(replica_id)
             .with_topics(topics);
         let (address, response): (_, ListOffsetsResponse) =
             self.send_to_broker(leader, api, &request)?;
@@ -244,7 +256,7 @@ impl Admin {
         let request = ElectLeadersRequest::default()
             .with_election_type(i8::from(unclean))
             .with_topic_partitions(Some(vec![named]))
-            .with_timeout_ms(10_000);
+            .with_timeout_ms(TIMEOUT_MS);
         let (address, response): (_, ElectLeadersResponse) =
             self.send_to_controller(Api::ELECT_LEADERS, &request)?;
         check(&address, Api::ELECT_LEADERS, response.error_code, None)?;

@@ -1,5 +1,5 @@
-//! GSSAPI, with the ticket in the user's cache. With a keytab, `kinit` puts it there, and
-//! librdkafka renews it.
+//! Logs in with Kerberos (GSSAPI), using the ticket in the user's cache. If the user gives a
+//! keytab, `kinit` puts the ticket there, and librdkafka renews it.
 
 #[cfg(feature = "kerberos")]
 mod cyrus;
@@ -32,7 +32,9 @@ impl Kerberos {
             (Some(_), None) => return Err("sasl.kerberos.principal is missing".to_string()),
             (None, _) => None,
         };
-        keytab.iter().try_for_each(Keytab::obtain_ticket)?;
+        if let Some(keytab) = &keytab {
+            keytab.obtain_ticket()?;
+        }
         Ok(Kerberos { service: get("service.name").unwrap_or_else(|| "kafka".into()), keytab })
     }
 
@@ -58,12 +60,13 @@ impl Kerberos {
                     "kinit -k -t '%{sasl.kerberos.keytab}' '%{sasl.kerberos.principal}'".into(),
                 ),
             ]),
+            // With 0, librdkafka does not run `kinit`.
             None => pairs.push(("sasl.kerberos.min.time.before.relogin", "0".into())),
         }
         pairs
     }
 
-    /// Of `Krb5LoginModule`.
+    /// The options of Java's `Krb5LoginModule`.
     pub(crate) fn java_options(&self) -> Vec<(&'static str, &str)> {
         let mut options = vec![("serviceName", self.service.as_str())];
         match &self.keytab {
@@ -77,6 +80,7 @@ impl Kerberos {
 }
 
 impl Keytab {
+    /// Runs `kinit`, unless that would replace the cached ticket of another principal.
     fn obtain_ticket(&self) -> Result<(), String> {
         let Keytab { path, principal } = self;
         let run = |program: &str, arguments: &[&str]| {
@@ -86,10 +90,11 @@ impl Keytab {
             })
         };
         let cached = String::from_utf8_lossy(&run("klist", &[])?.stdout).into_owned();
-        // "Default principal" of MIT, "Principal" of Heimdal.
+        // MIT's klist prints "Default principal: ", and Heimdal's "Principal: ".
         let owner = cached.lines().find_map(|line| Some(line.split_once("rincipal: ")?.1));
-        if owner
-            .is_some_and(|owner| owner != principal && !owner.starts_with(&format!("{principal}@")))
+        if let Some(owner) = owner
+            && owner != principal
+            && !owner.starts_with(&format!("{principal}@"))
         {
             return Err(format!(
                 "the ticket of {principal} would replace that of another principal; \

@@ -26,7 +26,7 @@ use tls::Tls;
 /// The values of a client's properties, by name.
 pub type Properties = BTreeMap<String, String>;
 
-/// By default neither TLS nor SASL.
+/// The TLS settings and the SASL login of a cluster's clients. The default has neither.
 #[derive(Clone, Default)]
 pub struct Security {
     tls: Option<Arc<Tls>>,
@@ -34,8 +34,8 @@ pub struct Security {
 }
 
 impl Security {
-    /// `properties`: by librdkafka's names. `token`: reads `sasl.oauthbearer.token`, if the user
-    /// has set it.
+    /// Reads and checks the user's properties, which have librdkafka's names. `token` reads
+    /// `sasl.oauthbearer.token`, if the user has set it.
     ///
     /// # Errors
     /// A property is missing or wrong. The error names it, and never the value of a secret.
@@ -71,7 +71,7 @@ impl Security {
         self.login.as_deref()
     }
 
-    /// With OAUTHBEARER, clients need these in addition to their properties.
+    /// The source of access tokens. With OAUTHBEARER, clients need it besides their properties.
     pub fn tokens(&self) -> Option<Arc<Tokens>> {
         match self.login()? {
             Login::Token(tokens) => Some(tokens.clone()),
@@ -87,12 +87,13 @@ impl Security {
         Stream::new(socket, host, self.tls.as_ref().map(|tls| tls.config.clone()))
     }
 
-    /// They contain secrets, and are valid while this value or a clone of it exists.
+    /// The properties for librdkafka. They contain secrets, and may name a file that exists only
+    /// as long as this value or a clone of it.
     pub fn librdkafka_properties(&self) -> Properties {
         self.properties(Tls::librdkafka_properties, Login::librdkafka_properties)
     }
 
-    /// They contain secrets.
+    /// The properties for a Java client. They contain secrets.
     pub fn java_properties(&self) -> Properties {
         self.properties(Tls::java_properties, Login::java_properties)
     }

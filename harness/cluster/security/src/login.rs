@@ -1,4 +1,4 @@
-//! The mechanisms of SASL.
+//! Selects the SASL mechanism, logs in with it, and writes its properties for librdkafka and Java.
 
 use crate::kerberos::Kerberos;
 use crate::password::Credentials;
@@ -57,12 +57,13 @@ impl Login {
     /// # Errors
     /// There is no token or ticket, or the exchange fails. The error says what to check.
     pub fn authenticate(&self, host: &str, exchange: Exchange<'_>) -> Result<(), String> {
-        let (result, suspects) = match self {
-            Login::Password(credentials) => {
-                (prove(credentials, exchange), "sasl.username and sasl.password")
-            }
+        let (result, what_to_check) = match self {
+            Login::Password(credentials) => (
+                authenticate_with_password(credentials, exchange),
+                "sasl.username and sasl.password",
+            ),
             Login::Token(tokens) => (
-                present(tokens.current()?.message(), exchange),
+                authenticate_with_token(tokens.current()?.message(), exchange),
                 "the sasl.oauthbearer.* properties, and which issuer and audience the broker \
                  expects",
             ),
@@ -72,7 +73,7 @@ impl Login {
                  of Cyrus SASL is installed",
             ),
         };
-        result.map_err(|why| format!("{why}; check {suspects}"))
+        result.map_err(|why| format!("{why}; check {what_to_check}"))
     }
 
     pub(crate) fn librdkafka_properties(&self) -> Pairs {
@@ -107,20 +108,25 @@ impl Login {
     }
 }
 
-fn prove(credentials: &Credentials, exchange: Exchange<'_>) -> Result<(), String> {
+fn authenticate_with_password(
+    credentials: &Credentials,
+    exchange: Exchange<'_>,
+) -> Result<(), String> {
     let (message, scram) = credentials.first_message();
     let challenge = exchange(message)?;
+    // PLAIN has only one message.
     let Some(scram) = scram else { return Ok(()) };
     let proof = scram.prove(&challenge)?;
-    proof.check(&exchange(proof.message.clone().into_bytes())?)
+    let last_response = exchange(proof.message.clone().into_bytes())?;
+    proof.check(&last_response)
 }
 
-fn present(token: Vec<u8>, exchange: Exchange<'_>) -> Result<(), String> {
+fn authenticate_with_token(token: Vec<u8>, exchange: Exchange<'_>) -> Result<(), String> {
     let reason = exchange(token)?;
     if reason.is_empty() {
         return Ok(());
     }
-    // The client has to acknowledge a refusal (RFC 7628, section 3.2.3).
+    // The client has to acknowledge a refusal with the byte 1 (RFC 7628, section 3.2.3).
     let refused = exchange(vec![1]).err().unwrap_or_default();
     Err(format!("it refused the access token: {} {refused}", String::from_utf8_lossy(&reason)))
 }

@@ -13,7 +13,8 @@ use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex};
 
-/// Below this, RFC 7677 calls a SCRAM hash unsafe; above, the server keeps the client busy.
+/// The iteration counts that a server may ask for. RFC 7677 calls fewer unsafe, and more would
+/// keep the client busy.
 const ITERATIONS: std::ops::RangeInclusive<u32> = 4_096..=10_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,19 +38,26 @@ struct Password {
     salted: Mutex<Option<(Salting, Vec<u8>)>>,
 }
 
-type Salting = (Vec<u8>, NonZeroU32);
+/// The server's parameters for salting the password.
+#[derive(PartialEq)]
+struct Salting {
+    salt: Vec<u8>,
+    iterations: NonZeroU32,
+}
 
 impl Password {
     fn new(text: String) -> Arc<Password> {
         Arc::new(Password { text, salted: Mutex::default() })
     }
 
+    /// The `SaltedPassword` of RFC 5802.
     fn salted(&self, (derivation, _, hash): Algorithms, salting: Salting) -> Vec<u8> {
         let mut last = lock(&self.salted);
         last.take_if(|(known, _)| *known != salting);
         let (_, salted) = last.get_or_insert_with(|| {
             let mut salted = vec![0; hash.output_len()];
-            pbkdf2::derive(derivation, salting.1, &salting.0, self.text.as_bytes(), &mut salted);
+            let password = self.text.as_bytes();
+            pbkdf2::derive(derivation, salting.iterations, &salting.salt, password, &mut salted);
             (salting, salted)
         });
         salted.clone()
@@ -95,7 +103,7 @@ impl Credentials {
         }
     }
 
-    /// The first message, and for SCRAM what the response is checked with.
+    /// The client's first message, and for SCRAM the state with which the exchange continues.
     pub fn first_message(&self) -> (Vec<u8>, Option<Scram>) {
         let algorithms = match self.mechanism {
             Mechanism::Plain => {
@@ -137,32 +145,35 @@ pub struct Proof {
 }
 
 impl Scram {
-    /// `response`: the server's first message.
+    /// Computes the proof that the client knows the password (RFC 5802, section 3). `response` is
+    /// the server's first message: `r=NONCE,s=SALT,i=ITERATIONS`.
     pub fn prove(&self, response: &[u8]) -> Result<Proof, String> {
         let response = String::from_utf8_lossy(response);
         let invalid = || format!("the broker's SCRAM message is invalid: {response}");
-        let combined = attribute(&response, "r").filter(|all| all.starts_with(&self.nonce));
-        let combined = combined.filter(|all| all.len() > self.nonce.len()).ok_or_else(invalid)?;
+        // The server appends its own nonce to that of the client.
+        let both_nonces = attribute(&response, "r")
+            .filter(|nonces| nonces.starts_with(&self.nonce) && nonces.len() > self.nonce.len())
+            .ok_or_else(invalid)?;
         let salt = attribute(&response, "s").and_then(|salt| BASE64.decode(salt).ok());
         let iterations = attribute(&response, "i").and_then(|count| count.parse().ok());
         let iterations =
             iterations.filter(|count| ITERATIONS.contains(count)).and_then(NonZeroU32::new);
-        let salting = salt.zip(iterations).ok_or_else(invalid)?;
+        let (salt, iterations) = salt.zip(iterations).ok_or_else(invalid)?;
 
-        let (_, signature, hash) = self.algorithms;
-        let salted = self.password.salted(self.algorithms, salting);
-        let sign = |key: &[u8], text: &[u8]| hmac::sign(&hmac::Key::new(signature, key), text);
+        let (_, signing, hash) = self.algorithms;
+        let salted = self.password.salted(self.algorithms, Salting { salt, iterations });
+        let sign = |key: &[u8], text: &[u8]| hmac::sign(&hmac::Key::new(signing, key), text);
         // "biws" is the encoded header "n,,": no channel binding.
-        let unproven = format!("c=biws,r={combined}");
-        let signed = format!("{},{response},{unproven}", self.first);
+        let without_proof = format!("c=biws,r={both_nonces}");
+        let auth_message = format!("{},{response},{without_proof}", self.first);
         let client_key = sign(&salted, b"Client Key");
         let stored_key = digest::digest(hash, client_key.as_ref());
-        let client_signature = sign(stored_key.as_ref(), signed.as_bytes());
+        let client_signature = sign(stored_key.as_ref(), auth_message.as_bytes());
         let pairs = client_key.as_ref().iter().zip(client_signature.as_ref());
         let proof: Vec<u8> = pairs.map(|(key, signature)| key ^ signature).collect();
         let server_key = sign(&salted, b"Server Key");
-        let server_signature = sign(server_key.as_ref(), signed.as_bytes());
-        let message = format!("{unproven},p={}", BASE64.encode(proof));
+        let server_signature = sign(server_key.as_ref(), auth_message.as_bytes());
+        let message = format!("{without_proof},p={}", BASE64.encode(proof));
         Ok(Proof { message, server_signature })
     }
 }

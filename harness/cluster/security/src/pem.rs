@@ -8,8 +8,11 @@ use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::fs::File;
 
+/// So many bytes make a line of 64 characters in Base64.
+const BYTES_PER_LINE: usize = 48;
+
 fn block(label: &str, der: &[u8]) -> String {
-    let lines: String = der.chunks(48).map(|line| BASE64.encode(line) + "\n").collect();
+    let lines: String = der.chunks(BYTES_PER_LINE).map(|line| BASE64.encode(line) + "\n").collect();
     format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
 }
 
@@ -17,7 +20,7 @@ pub fn certificates(all: &[CertificateDer<'_>]) -> String {
     all.iter().map(|certificate| block("CERTIFICATE", certificate)).collect()
 }
 
-/// In PKCS#8, as Java demands it.
+/// The key in PKCS#8, which Java demands. `None`: it cannot be converted.
 pub fn key(key: &PrivateKeyDer<'_>, provider: &CryptoProvider) -> Option<String> {
     if let PrivateKeyDer::Pkcs8(_) = key {
         return Some(block("PRIVATE KEY", key.secret_der()));
@@ -35,6 +38,7 @@ pub fn key(key: &PrivateKeyDer<'_>, provider: &CryptoProvider) -> Option<String>
 pub fn trust_file(authorities: &[CertificateDer<'_>]) -> Option<File> {
     use rustix::fs::{MemfdFlags, memfd_create};
     use std::io::Write;
+    // The mark in DER: a list of trusted purposes with only serverAuth (OID 1.3.6.1.5.5.7.3.1).
     const FOR_SERVERS: &[u8] = &[0x30, 12, 0x30, 10, 6, 8, 0x2b, 6, 1, 5, 5, 7, 3, 1];
     let mut file = File::from(memfd_create("authorities", MemfdFlags::CLOEXEC).ok()?);
     for authority in authorities {

@@ -33,7 +33,7 @@ impl Stream {
         self.tls.is_some()
     }
 
-    /// For its timeouts.
+    /// The underlying socket, on which the caller can set timeouts.
     pub fn socket(&self) -> &TcpStream {
         &self.socket
     }

@@ -13,11 +13,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// librdkafka gets these as they are. The other clients have no equivalent.
-const OF_LIBRDKAFKA: [&str; 3] = ["ssl.crl.location", "ssl.curves.list", "ssl.sigalgs.list"];
+const ONLY_FOR_LIBRDKAFKA: [&str; 3] = ["ssl.crl.location", "ssl.curves.list", "ssl.sigalgs.list"];
 
 pub struct Tls {
     pub config: Arc<ClientConfig>,
-    /// In PEM format. `None`: every certificate is accepted.
+    /// The trusted certificate authorities, in PEM format. `None`: every certificate is accepted.
     authorities: Option<String>,
     /// The same authorities for librdkafka, which trusts an intermediate one only from a file.
     trust_file: Option<File>,
@@ -39,23 +39,25 @@ impl Tls {
         )]
         let provider = Arc::new(ring::default_provider());
         let verifies = get("enable.ssl.certificate.verification") != Some("false");
-        let trusted = verifies.then(|| authorities(properties)).transpose()?;
-        // Java's word for `none` is the empty one.
+        let trusted = verifies.then(|| read_authorities(properties)).transpose()?;
+        // librdkafka turns the check of host names off with `none`, and Java with an empty value.
         let verifies_hosts =
             verifies && !matches!(get("ssl.endpoint.identification.algorithm"), Some("none" | ""));
-        let identity = identity(properties)?;
+        let identity = read_identity(properties)?;
         let in_pem = |identity: &Identity| {
-            let key = pem::key(&identity.key, &provider).inspect(|key| secrets::register(key));
-            key.map(|key| [pem::certificates(&identity.chain), key])
-                .ok_or("cannot convert the client's key; use `openssl pkcs8 -topk8`")
+            let Some(key) = pem::key(&identity.key, &provider) else {
+                return Err("cannot convert the client's key; use `openssl pkcs8 -topk8`");
+            };
+            secrets::register(&key);
+            Ok([pem::certificates(&identity.chain), key])
         };
         Ok(Tls {
             authorities: trusted.as_deref().map(pem::certificates),
             trust_file: trusted.as_deref().and_then(pem::trust_file),
-            config: Arc::new(config(&provider, trusted, verifies_hosts, identity.as_ref())?),
+            config: Arc::new(client_config(&provider, trusted, verifies_hosts, identity.as_ref())?),
             verifies_hosts,
             identity: identity.as_ref().map(in_pem).transpose()?,
-            only_for_librdkafka: OF_LIBRDKAFKA
+            only_for_librdkafka: ONLY_FOR_LIBRDKAFKA
                 .into_iter()
                 .filter_map(|name| Some((name, get(name)?.into())))
                 .collect(),
@@ -99,7 +101,7 @@ impl Tls {
     }
 }
 
-fn config(
+fn client_config(
     provider: &Arc<CryptoProvider>,
     trusted: Option<Vec<CertificateDer<'static>>>,
     verifies_hosts: bool,
@@ -124,15 +126,15 @@ fn config(
 }
 
 /// The client's certificate: from a keystore, or from separate texts or files.
-fn identity(properties: &Properties) -> Result<Option<Identity>, String> {
+fn read_identity(properties: &Properties) -> Result<Option<Identity>, String> {
     let get = |name: &str| properties.get(name).map(String::as_str);
     let key_password = get("ssl.key.password");
     if let Some(path) = get("ssl.keystore.location") {
         let identity = Identity::from_file(path, get("ssl.keystore.password"), key_password);
         return identity.map(Some).map_err(|error| format!("{error:#}"));
     }
-    let Some(certificates) = text(properties, "ssl.certificate")? else { return Ok(None) };
-    let key = text(properties, "ssl.key")?.ok_or("ssl.key.location is missing")?;
+    let Some(certificates) = read_pem(properties, "ssl.certificate")? else { return Ok(None) };
+    let key = read_pem(properties, "ssl.key")?.ok_or("ssl.key.location is missing")?;
     let identity = Identity::from_pem(&certificates, &key, key_password);
     identity
         .map(Some)
@@ -140,9 +142,9 @@ fn identity(properties: &Properties) -> Result<Option<Identity>, String> {
 }
 
 /// The certificate authorities: those of the plan, or those of this system.
-fn authorities(properties: &Properties) -> Result<Vec<CertificateDer<'static>>, String> {
+fn read_authorities(properties: &Properties) -> Result<Vec<CertificateDer<'static>>, String> {
     let mut given = properties.clone();
-    // librdkafka's word for the system's own.
+    // For librdkafka, `probe` is no path: it stands for the system's authorities.
     given.retain(|name, value| name != "ssl.ca.location" || value != "probe");
     let get = |name: &str| given.get(name).map(String::as_str);
     let trusted = match (get("ssl.truststore.location"), get("ssl.ca.location").map(Path::new)) {
@@ -174,13 +176,13 @@ pub fn certificates(
     properties: &Properties,
     name: &str,
 ) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
-    let Some(text) = text(properties, name)? else { return Ok(None) };
+    let Some(text) = read_pem(properties, name)? else { return Ok(None) };
     let certificates = keystore::pem_certificates(&text);
     certificates.map(Some).map_err(|error| format!("{name}.location: {error:#}"))
 }
 
 /// `NAME.pem`, or the content of the file `NAME.location`.
-fn text(properties: &Properties, name: &str) -> Result<Option<String>, String> {
+fn read_pem(properties: &Properties, name: &str) -> Result<Option<String>, String> {
     if let Some(text) = properties.get(&format!("{name}.pem")) {
         return Ok(Some(text.clone()));
     }

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant, SystemTime};
 pub type ReadSecret = Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
 
 const PREFIX: &str = "sasl.oauthbearer.";
-/// Of a token that does not say when it expires.
+/// The assumed lifetime of a token that does not say when it expires.
 const LIFETIME_UNKNOWN: Duration = Duration::from_secs(60);
 /// Longer lifetimes count as this one, so that no time overflows.
 const LIFETIME_MAX: Duration = Duration::from_secs(86_400);
@@ -27,7 +27,7 @@ const LIFETIME_MAX: Duration = Duration::from_secs(86_400);
 const RETRY_BACKOFF: Duration = Duration::from_secs(2);
 const ENDPOINT_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// What gives the current token.
+/// Keeps the current token, and obtains the next one from its source.
 pub struct Tokens {
     source: Source,
     extensions: Vec<(String, String)>,
@@ -100,11 +100,12 @@ impl Tokens {
                 ));
             }
         };
-        let extensions = extensions(&get("extensions").unwrap_or_default())?;
+        let extensions = parse_extensions(&get("extensions").unwrap_or_default())?;
         Ok(Tokens { source, extensions, latest: Mutex::default(), failure: Mutex::default() })
     }
 
-    /// Blocks while this caller obtains a new token, or while there is no valid one.
+    /// Returns a valid token. Blocks while this caller obtains a new one, or while another caller
+    /// does and the old one has expired.
     ///
     /// # Errors
     /// There is no valid token, and the last attempt to obtain one has failed.
@@ -115,7 +116,7 @@ impl Tokens {
             (None, Some(valid)) => return Ok(valid),
             (None, None) => lock(&self.failure),
         };
-        if let Some(token) = self.younger_than(4, 5) {
+        if let Some(token) = self.fresh() {
             return Ok(token);
         }
         if let Some((_, why)) = failure.as_ref().filter(|(at, _)| at.elapsed() < RETRY_BACKOFF) {
@@ -143,11 +144,16 @@ impl Tokens {
         has_expired.then(|| format!("the access token has expired, and there is no new one: {why}"))
     }
 
+    /// The latest token, unless it is due to be replaced.
+    fn fresh(&self) -> Option<AccessToken> {
+        self.younger_than(4, 5)
+    }
+
     fn unexpired(&self) -> Option<AccessToken> {
         self.younger_than(1, 1)
     }
 
-    /// The latest token, unless this part of its lifetime has passed.
+    /// The latest token, unless the fraction `part / whole` of its lifetime has passed.
     fn younger_than(&self, part: u32, whole: u32) -> Option<AccessToken> {
         let is_young = |token: &&Token| {
             token.obtained.elapsed().unwrap_or_default() < token.lifetime * part / whole
@@ -205,10 +211,11 @@ impl Endpoint {
         let failed = |why: String| format!("the token endpoint {}: {why}", self.host());
         let mut form = vec![("grant_type", "client_credentials")];
         form.extend(self.scope.as_deref().map(|scope| ("scope", scope)));
-        // Not kept: it has a thread, and a process with several cannot enter a user namespace.
+        // Each request has its own client: a client has a thread, and a process with several
+        // threads cannot enter a user namespace.
         let client = http_client(&self.authorities)?;
         let request = client.post(&self.url).form(&form);
-        // The secret as it is, like Apache Kafka and librdkafka by default; RFC 6749 encodes it.
+        // RFC 6749 URL-encodes the secret, but by default Apache Kafka and librdkafka do not.
         let request = request.basic_auth(&self.client_id, Some(&self.client_secret));
         let response = request.send().map_err(|error| failed(causes(error)))?;
         let status = response.status();
@@ -271,8 +278,8 @@ fn lifetime_of(token: &str) -> Option<Duration> {
     Some(expires.saturating_sub(now))
 }
 
-/// `text`: librdkafka's list `name=value,name=value`.
-fn extensions(text: &str) -> Result<Vec<(String, String)>, String> {
+/// Parses librdkafka's list of extensions: `name=value,name=value`.
+fn parse_extensions(text: &str) -> Result<Vec<(String, String)>, String> {
     let is_valid = |(name, value): &(&str, &str)| {
         let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphabetic());
         is_name && *name != "auth" && !value.is_empty() && !value.contains(char::is_control)

@@ -4,9 +4,9 @@
 //! broker can serve fails at once if that broker's process is stopped, because all other faults
 //! wait for the response.
 //!
-//! A change without a response is not an error: on a busy machine a virtual machine's first request
-//! of a kind may time out and still be carried out. Other brokers may not know yet what the
-//! responding broker reports.
+//! A change without a response is not an error: on a busy machine, a JVM's first request of a kind
+//! may time out and still be carried out. Other brokers may not know yet what the responding broker
+//! reports.
 
 mod cluster;
 
@@ -150,7 +150,9 @@ impl TopicAdmin for AdminClient {
         let mut offset = |which| {
             self.admin.offset(leader, &self.topic, partition, which).map_err(io::Error::other)
         };
-        Ok((offset(OffsetSpec::Earliest)?.0, offset(OffsetSpec::Latest)?.0))
+        let (earliest, _epoch) = offset(OffsetSpec::Earliest)?;
+        let (latest, _epoch) = offset(OffsetSpec::Latest)?;
+        Ok((earliest, latest))
     }
 
     fn fetch(&mut self, partition: u32, offset: i64) -> io::Result<()> {

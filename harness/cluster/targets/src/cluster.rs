@@ -39,10 +39,12 @@ pub trait Cluster: Nodes + Send {
     /// Enables faults on this topic, and on the voters of a dynamic quorum.
     fn enable_admin_faults(&mut self, topic: NewTopic);
 
-    /// Instead of enabling faults: reports every disturbance as an event, and none ends the run.
+    /// Reports every disturbance as an event, and lets none end the run. A watch calls this instead
+    /// of [`Cluster::enable_admin_faults`].
     fn only_observe(&mut self) {}
 
-    /// The new states of what others do to the cluster, with ids from 1.
+    /// The events that have begun, changed or ended since the last call, with ids from 1. An event
+    /// is something that another program or person does to the cluster.
     fn take_events(&mut self, _clock: Clock) -> Vec<FaultRecord> {
         Vec::new()
     }

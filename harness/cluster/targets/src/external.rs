@@ -63,7 +63,7 @@ use watch::Watch;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A combined node has one name, that of the broker.
+/// `n1` for a broker, also if it is a controller too, and `c1` for a dedicated controller.
 fn node_name(id: i32, is_broker: bool) -> String {
     format!("{}{id}", if is_broker { 'n' } else { 'c' })
 }
@@ -74,7 +74,7 @@ fn node_name(id: i32, is_broker: bool) -> String {
 /// The properties of TLS and SASL are wrong, or no broker responds.
 pub fn connect(target: &plan::Target) -> Result<(Bootstrap, admin::Cluster)> {
     let bootstrap = client::bootstrap(target).map_err(Refused::could_not_run)?;
-    Ok(bootstrap::responding_first(&bootstrap).map_err(|error| unreachable(&error))?)
+    Ok(bootstrap::responding_first(&bootstrap).map_err(|error| cannot_reach(&error))?)
 }
 
 /// The metadata with the topics, whose replicas show the brokers that are down.
@@ -95,15 +95,17 @@ pub fn with_all_topics(admin: &mut Admin) -> Result<admin::Cluster, Refused> {
 pub struct Survey {
     /// The addresses for clients.
     bootstrap: Bootstrap,
+    /// The cluster's name in reports: `cluster ID`.
     pub software: String,
     cluster_id: Option<String>,
     brokers: Vec<admin::Broker>,
     /// The ids of the brokers with replicas, which may be restarting now.
     with_replicas: BTreeSet<i32>,
-    /// By the ids of the brokers.
+    /// The rack of each broker, by its id.
     racks: BTreeMap<i32, String>,
     /// The ids of the voters; empty if the cluster does not report them.
     voters: Vec<i32>,
+    /// As in [`Size`].
     replication_factor: Option<u16>,
 }
 
@@ -179,7 +181,7 @@ impl Survey {
         ids.map(|id| (*id, node_name(*id, brokers.contains(id)))).collect()
     }
 
-    /// Also counts the brokers that are down but have replicas.
+    /// The size of the cluster, including the brokers that are down but have replicas.
     pub fn size(&self) -> Size {
         let brokers = self.broker_ids();
         let is_combined = self.voters.iter().any(|voter| brokers.contains(voter));
@@ -207,12 +209,12 @@ pub struct Size {
     pub dedicated_controllers: Option<u32>,
     /// The brokers of each rack; empty unless every broker reports one.
     pub racks: Vec<Vec<String>>,
-    /// Its default, if its operators have chosen one.
+    /// The cluster's `default.replication.factor`, if its operators have chosen one.
     pub replication_factor: Option<u16>,
 }
 
-/// Kafka's built-in 1 does not count: the applications of such a cluster name their own, and one
-/// replica would test no replication.
+/// The brokers' `default.replication.factor`. Kafka's built-in 1 does not count: the applications
+/// of such a cluster name their own, and one replica would test no replication.
 fn default_replication_factor(admin: &mut Admin, brokers: &[admin::Broker]) -> Option<u16> {
     let mut settings =
         brokers.iter().take(2).find_map(|broker| admin.broker_settings(broker.id).ok())?;
@@ -222,7 +224,7 @@ fn default_replication_factor(admin: &mut Admin, brokers: &[admin::Broker]) -> O
 }
 
 /// The message for a cluster that cannot be asked, with what to do next.
-fn unreachable(error: &impl Display) -> Refused {
+fn cannot_reach(error: &impl Display) -> Refused {
     let text = error.to_string();
     let signs = ["closed", "invalid response", "Kafka listener"];
     let may_need_security = signs.iter().any(|sign| text.contains(sign));
@@ -245,10 +247,11 @@ pub struct External {
     brokers: Vec<admin::Broker>,
     voters: Vec<i32>,
     topology: Topology,
+    /// The plan's entries of `[[target.node]]`.
     nodes: Vec<NodeAccess>,
-    /// Without those that depend on the current brokers.
+    /// The facts that do not change. `current_facts` adds those about the current brokers.
     facts: inject::ClusterFacts,
-    /// Those that act on nodes.
+    /// The plan's faults that act on nodes.
     faults: Vec<Fault>,
     needed_apis: Vec<NeededApi>,
     /// How long the cluster may need until every replica is in sync.
@@ -259,7 +262,7 @@ pub struct External {
     longest_fault: Duration,
     /// The most that the run writes to each broker.
     bytes_max: u64,
-    /// What the run creates.
+    /// The topics and groups that the run creates.
     topics: Vec<String>,
     groups: Vec<String>,
     keeps_topics: bool,
@@ -270,7 +273,9 @@ pub struct External {
     lock: Option<Lock>,
     /// How long a partition of others may have no leader.
     others_offline: Duration,
+    /// Watches the topics of others.
     watch: Option<Watch>,
+    /// Confirms faults and recoveries.
     monitor: Option<Monitor>,
     /// See [`monitor::Setup`].
     in_isr_after_crash_ms: Option<u64>,
@@ -352,6 +357,7 @@ impl External {
         !self.voters.is_empty()
     }
 
+    /// The node's id, and its entry of `[[target.node]]`.
     fn entry(&self, node: &str) -> Option<(i32, NodeAccess)> {
         let id = self.topology.id(node)?;
         NodeAccess::for_node(&self.nodes, id).map(|entry| (id, entry))
@@ -377,15 +383,15 @@ impl External {
             Err(error) if error.is_retriable() || error.has_code("NON_EMPTY_GROUP") => {
                 tracing::warn!(%error, "cannot delete the run's consumer groups");
             }
-            Err(error) => self.leave_behind("the run's group", &error),
+            Err(error) => self.report_left_behind("the run's group", &error),
         }
-        // Only its own: another run may have taken over the lock since.
-        if let Err(error) = delete(&mut admin, &topics) {
-            self.leave_behind(&topics.join(", "), &error);
+        // The topics of other runs stay, because another run may have taken over the lock since.
+        if let Err(error) = delete_topics(&mut admin, &topics) {
+            self.report_left_behind(&topics.join(", "), &error);
         }
     }
 
-    fn leave_behind(&mut self, what: &str, error: &AdminError) {
+    fn report_left_behind(&mut self, what: &str, error: &AdminError) {
         let why = format!("cannot delete {what}: {}", explained(error, &self.prefix));
         note!("{why}");
         self.left_behind.push(why);
@@ -408,7 +414,8 @@ fn delete_groups_of(admin: &mut Admin, prefix: &str, topics: &[String]) -> Resul
     if runs.is_empty() {
         return Ok(());
     }
-    // Only runs with a mirror have these, and other runs do not need ListGroups.
+    // Only runs with a mirror have further groups. Other runs work without ListGroups, so its error
+    // is ignored.
     let mut groups = admin.groups().unwrap_or_default();
     groups.retain(|group| runs_in(group).any(|run| runs.contains(&run)));
     groups.extend(runs.into_iter().map(|run| group_of(prefix, run)));
@@ -426,10 +433,11 @@ fn delete_runs(admin: &mut Admin, prefix: &str) -> Result<(), AdminError> {
         tracing::warn!(%error, "cannot delete the groups of earlier runs");
     }
     delete_acls_of(admin, &left);
-    delete(admin, &left)
+    delete_topics(admin, &left)
 }
 
-/// A run with a mirror has ACLs on a name without a topic, beside its topic of probes.
+/// Deletes the ACLs of the runs that created these topics. A run with a mirror has a topic
+/// `STEM-probe`, and ACLs on the name `STEM-acls`, which no topic has.
 fn delete_acls_of(admin: &mut Admin, topics: &[String]) {
     for stem in topics.iter().filter_map(|topic| topic.strip_suffix("-probe")) {
         // Without an authorizer, or without the right, the run could not create any.
@@ -441,7 +449,7 @@ fn delete_acls_of(admin: &mut Admin, topics: &[String]) {
 
 /// Deletes as many of these topics as possible, and returns the last error. One that does not exist
 /// any more is no error.
-pub(crate) fn delete(admin: &mut Admin, topics: &[String]) -> Result<(), AdminError> {
+pub(crate) fn delete_topics(admin: &mut Admin, topics: &[String]) -> Result<(), AdminError> {
     let mut result = Ok(());
     for topic in topics {
         match admin.delete_topic(topic) {
@@ -456,12 +464,12 @@ pub(crate) fn delete(admin: &mut Admin, topics: &[String]) -> Result<(), AdminEr
 impl Cluster for External {
     fn make_ready(&mut self, interrupted: &dyn Fn() -> bool) -> Result<()> {
         let missing = apis::missing(&self.bootstrap, &self.needed_apis);
-        if let Some(missing) = missing.map_err(|error| unreachable(&error))? {
+        if let Some(missing) = missing.map_err(|error| cannot_reach(&error))? {
             return Err(Refused::could_not_run(missing).into());
         }
         let mut admin = Admin::new(&self.bootstrap, REQUEST_TIMEOUT);
         let problem = health::wait(&mut admin, self.has_voters(), self.ready_within, interrupted);
-        if let Some(problem) = problem.map_err(|error| unreachable(&error))? {
+        if let Some(problem) = problem.map_err(|error| cannot_reach(&error))? {
             let why = format!(
                 "no fault is injected into a cluster that is not healthy: {problem}\n\
                  wait until every replica is in sync"
@@ -469,9 +477,8 @@ impl Cluster for External {
             return Err(Refused::could_not_run(why).into());
         }
         // Brokers may have started since the survey.
-        let now = admin.cluster(Some(&[]));
-        let now = now.map_err(|error| unreachable(&error))?;
-        self.set_brokers(now.brokers);
+        let current = admin.cluster(Some(&[])).map_err(|error| cannot_reach(&error))?;
+        self.set_brokers(current.brokers);
         if self.plan.topic.tiered {
             tiering::require_on_brokers(&mut admin, &self.brokers)?;
         }
@@ -479,7 +486,7 @@ impl Cluster for External {
             .map_err(Refused::could_not_run)?;
         self.require_safe_faults(&mut admin).map_err(Refused::could_not_run)?;
         super::connection::check(&self.bootstrap).map_err(Refused::could_not_run)?;
-        access::require(self, &self.faults)?;
+        access::require_reachable(self, &self.faults)?;
         rights::require_deletion(&mut admin, &self.prefix)?;
         let lock = self.acquire_lock(interrupted);
         self.lock = Some(lock.map_err(|error| Refused::could_not_run(error.to_string()))?);
@@ -546,7 +553,7 @@ impl Cluster for External {
         }
     }
 
-    /// The cluster's operators have set them.
+    /// No settings are requested, because the cluster's operators have chosen them.
     fn requested_settings(&self) -> Vec<RequestedSettings> {
         let requested_for = |member: &Member| RequestedSettings {
             node: member.name.clone(),
@@ -564,7 +571,7 @@ impl Cluster for External {
         {
             return Some(why);
         }
-        if let Some(why) = self.lock.as_ref().and_then(Lock::lost) {
+        if let Some(why) = self.lock.as_ref().and_then(Lock::why_lost) {
             return Some(why);
         }
         if let Some(why) = self.monitor.as_ref().and_then(Monitor::collision) {
@@ -574,11 +581,13 @@ impl Cluster for External {
     }
 
     fn harm_to_others(&self) -> Option<String> {
-        self.watch.as_ref().and_then(Watch::reason)
+        self.watch.as_ref().and_then(Watch::why_run_must_end)
     }
 
     fn unresponsive_node(&self) -> Option<String> {
-        self.monitor.as_ref().map_or(Some("the nodes are not watched".into()), Monitor::problem)
+        self.monitor
+            .as_ref()
+            .map_or(Some("the nodes are not watched".into()), Monitor::why_no_fault_may_begin)
     }
 
     fn missing_voter(&self) -> Option<String> {
@@ -593,10 +602,10 @@ impl Cluster for External {
         if let Some(why) = self.unresponsive_node() {
             return Some(why);
         }
-        if let Some(why) = self.watch.as_ref().and_then(Watch::problem) {
+        if let Some(why) = self.watch.as_ref().and_then(Watch::why_unrecovered) {
             return Some(why);
         }
-        self.monitor.as_ref().and_then(Monitor::operators_turn)
+        self.monitor.as_ref().and_then(Monitor::why_wait_for_operator)
     }
 
     fn take_placements(&mut self) -> Option<Vec<Placement>> {
@@ -623,7 +632,7 @@ impl Cluster for External {
         }
         self.topics.clear();
         if let Some(Err(error)) = self.lock.take().map(|mut lock| lock.release()) {
-            self.leave_behind(&names::lock_topic(&self.prefix), &error);
+            self.report_left_behind(&names::lock_topic(&self.prefix), &error);
         }
     }
 
@@ -756,8 +765,8 @@ mod tests {
         assert!(why.contains("cannot list the cluster's topics"), "{why}");
         let why = cluster.require_safe_faults(&mut admin).expect_err("refused");
         assert!(why.contains("to the quorum"), "{why}");
-        assert!(health::problem(&mut admin, true, &[]).is_some());
-        assert_eq!(health::problem(&mut admin, false, &[]), None);
+        assert!(health::why_unhealthy(&mut admin, true, &[]).is_some());
+        assert_eq!(health::why_unhealthy(&mut admin, false, &[]), None);
     }
 
     #[test]
@@ -766,16 +775,17 @@ mod tests {
             [("", true), ("process = 'k'", false), ("process = 'k'\nsupervised = true", true)]
         {
             let mut cluster = cluster(&format!("via = 'ssh'\nhost = 'kafka'\n{keys}"));
-            assert_eq!(cluster.require_way_back(), Ok(()), "a stall needs neither");
+            assert_eq!(cluster.require_restartable(), Ok(()), "a stall needs neither");
             cluster.faults.push(Fault::Kill);
-            assert_eq!(cluster.require_way_back().is_ok(), may_kill, "{keys}");
+            assert_eq!(cluster.require_restartable().is_ok(), may_kill, "{keys}");
         }
     }
 
     #[test]
     fn two_nodes_cannot_be_the_same_process() {
         let same = cluster("via = \"container\"\ncontainer = \"kafka\"\nprogram = \"false\"");
-        let refused = access::require(&same, &same.faults).expect_err("refused").to_string();
+        let refused =
+            access::require_reachable(&same, &same.faults).expect_err("refused").to_string();
         assert!(
             refused.contains("n2: its entry names the same process as that of n1"),
             "{refused}"

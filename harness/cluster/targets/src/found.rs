@@ -18,7 +18,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The software of the plan's target, found before anything is created.
+/// What the plan's target consists of: the software of local nodes, or the nodes of an external
+/// cluster. It is found before anything is created.
 pub enum Found {
     Local {
         /// `None`: the bundled broker.
@@ -43,7 +44,7 @@ pub struct Setup<'a> {
     /// The run's topics stay on an external cluster.
     pub keeps_topics: bool,
     pub namespaces: Option<NetworkNamespaces>,
-    /// Gets the directories of local nodes.
+    /// The directory in which each local node gets its own.
     pub nodes: PathBuf,
     pub undo: UndoLog,
 }
@@ -73,13 +74,14 @@ impl Found {
                 Some(OtherVersion::Kafka(kafka)) => Some(kafka),
                 _ => None,
             };
-            let lacks = kafka.iter().chain(other).find_map(Kafka::missing_dynamic_quorum);
-            lacks.map_or(Ok(()), |why| Err(Refused::could_not_run(why)))?;
+            if let Some(why) = kafka.iter().chain(other).find_map(Kafka::missing_dynamic_quorum) {
+                return Err(Refused::could_not_run(why).into());
+            }
         }
         Ok(Found::Local { kafka, upgrade })
     }
 
-    /// The software of A and of B.
+    /// Like [`Found::for_plan`], for the clusters A and B of a mirror.
     ///
     /// # Errors
     /// As [`Found::for_plan`]; or an external cluster lacks space, or A and B are the same one.
@@ -104,32 +106,20 @@ impl Found {
     /// A file, port, namespace, disk, control group or plugin of a local node cannot be created.
     pub fn prepare(self, setup: Setup<'_>) -> Result<Prepared> {
         let Setup { plans, seed, started_wall_ms, keeps_topics, namespaces, nodes, undo } = setup;
-        let plan = &plans[0].1;
+        let (_, plan) = &plans[0];
         let (kafka, upgrade) = match self {
             Found::Local { kafka, upgrade } => (kafka, upgrade),
-            Found::External(survey) => {
-                let software = survey.software.clone();
-                let groups = |(run_id, plan): &(u64, Plan)| {
-                    Vec::from_iter(
-                        plan.workload
-                            .name
-                            .has_group()
-                            .then(|| group_of(&plan.target.prefix, *run_id)),
-                    )
-                };
-                let mut cluster = External::new(plan, survey, groups(&plans[0]), keeps_topics);
-                plans[1..].iter().for_each(|paired| cluster.add_plan(&paired.1, groups(paired)));
-                return Ok(Prepared {
-                    cluster: Box::new(cluster),
-                    software,
-                    versions: BTreeMap::new(),
-                });
-            }
+            Found::External(survey) => return Ok(prepare_external(survey, plans, keeps_topics)),
         };
-        let store = kafka.as_ref().filter(|_| plan.topic.tiered).map(|kafka| {
-            tiering::create_store(&nodes.join("store"), &kafka.distribution, plan.target.nodes)
-        });
-        let (store, store_properties) = store.transpose()?.unzip();
+        let (store, store_properties) = match &kafka {
+            Some(kafka) if plan.topic.tiered => {
+                let directory = nodes.join("store");
+                let (store, properties) =
+                    tiering::create_store(&directory, &kafka.distribution, plan.target.nodes)?;
+                (Some(store), properties)
+            }
+            _ => (None, BTreeMap::new()),
+        };
         let software: Box<dyn Software> = match kafka {
             Some(kafka) => Box::new(kafka.configured_in(&nodes)?),
             None => Box::new(Bundled::new(plan.target.defects.clone(), seed)?),
@@ -149,8 +139,8 @@ impl Found {
         let round_trip = plan.target.round_trip.map(|time| format!("{time}, added by the proxy"));
         versions.extend(round_trip.map(|text| ("round trip between nodes".to_string(), text)));
         let mut layout = layout(plan, cluster_id(seed, started_wall_ms), seed, cuts);
-        layout.properties =
-            store_properties.into_iter().flatten().chain(layout.properties).collect();
+        // The plan's properties override those of the store.
+        layout.properties = store_properties.into_iter().chain(layout.properties).collect();
         let mut cluster = Local::prepare(layout, software, namespaces, &nodes, undo)?;
         cluster.object_store = store;
         if let Some(upgrade) = upgrade {
@@ -158,6 +148,20 @@ impl Found {
         }
         Ok(Prepared { cluster: Box::new(cluster), software: name, versions })
     }
+}
+
+fn prepare_external(survey: Survey, plans: &[(u64, Plan)], keeps_topics: bool) -> Prepared {
+    let groups = |run_id: u64, plan: &Plan| match plan.workload.name.has_group() {
+        true => vec![group_of(&plan.target.prefix, run_id)],
+        false => Vec::new(),
+    };
+    let software = survey.software.clone();
+    let (run_id, plan) = &plans[0];
+    let mut cluster = External::new(plan, survey, groups(*run_id, plan), keeps_topics);
+    for (run_id, paired) in &plans[1..] {
+        cluster.add_plan(paired, groups(*run_id, paired));
+    }
+    Prepared { cluster: Box::new(cluster), software, versions: BTreeMap::new() }
 }
 
 /// Apache Kafka, if it is the plan's target.
@@ -190,9 +194,12 @@ fn other_version(plan: &Plan) -> Result<Option<OtherVersion>> {
 }
 
 fn layout(plan: &Plan, cluster_id: String, seed: u64, cuts: Option<CutMechanism>) -> Layout {
-    let has_controllers =
+    let proxies_controllers =
         cuts == Some(CutMechanism::Proxy) || plan.has_holds() || plan.target.round_trip.is_some();
+    let has_proxies =
+        proxies_controllers || plan.needs().contains(&Needs::Proxy) || plan.program.is_some();
     let round_trip = Duration::from_millis(plan.target.round_trip.map_or(0, |time| time.0.0));
+    let proxies = ProxyLayout { seed, has_controllers: proxies_controllers, round_trip };
     Layout {
         brokers: plan.target.nodes,
         controllers: plan.target.dedicated_voters(),
@@ -207,10 +214,7 @@ fn layout(plan: &Plan, cluster_id: String, seed: u64, cuts: Option<CutMechanism>
         disks: plan.needs().contains(&Needs::Disks),
         fuse: plan.needs().contains(&Needs::Fuse),
         groups: plan.needs().contains(&Needs::ControlGroups),
-        proxies: (has_controllers
-            || plan.needs().contains(&Needs::Proxy)
-            || plan.program.is_some())
-        .then_some(ProxyLayout { seed, has_controllers, round_trip }),
+        proxies: has_proxies.then_some(proxies),
         clocks: plan.needs().contains(&Needs::Clocks),
     }
 }

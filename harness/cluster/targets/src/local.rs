@@ -53,6 +53,7 @@ pub struct Layout {
     /// Number of brokers `s1`, … that are formatted and not started. Their ids come after all
     /// others.
     pub spares: u32,
+    /// The nodes get the properties of [`plan::Profile::Fast`].
     pub fast: bool,
     /// Broker properties that override the defaults and the profile.
     pub properties: BTreeMap<String, String>,
@@ -76,6 +77,9 @@ pub struct Layout {
 const BROKER_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
 const METRICS_PORT: u16 = 9404;
+
+/// The ports that are reserved for each node, besides those of its proxies.
+const PORTS_PER_NODE: usize = 4;
 
 /// One process of the cluster.
 struct Node {
@@ -149,14 +153,17 @@ impl Local {
         fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
         let dir = dir.canonicalize().with_context(|| format!("cannot find {}", dir.display()))?;
         let count = layout.brokers + layout.controllers + layout.observers + layout.spares;
-        let held = Ports::choose(((4 + listeners::PROXIES_MAX) * count) as usize)?;
+        let with_proxies = PORTS_PER_NODE + listeners::PROXIES_MAX as usize;
+        let held = Ports::choose(with_proxies * count as usize)?;
         let ports = held.numbers.clone();
+        let (node_ports, proxy_ports) = ports.split_at(PORTS_PER_NODE * count as usize);
+        let (ports_by_node, _) = node_ports.as_chunks::<PORTS_PER_NODE>();
         let mut nodes = Vec::new();
-        for index in 0..count {
+        for (index, reserved) in (0..count).zip(ports_by_node) {
             let NodeSpec { name, roles, status } = spares::node_spec(&layout, index);
-            let at = 4 * index as usize;
+            let [broker, controller, internal_port, metrics] = *reserved;
             let (address, broker_port, controller_port, metrics_port) = match &mut namespaces {
-                None => (Ipv4Addr::LOCALHOST, ports[at], ports[at + 1], ports[at + 3]),
+                None => (Ipv4Addr::LOCALHOST, broker, controller, metrics),
                 Some(namespaces) => {
                     let joined = namespaces.add_node(&name, index + 1);
                     let address = joined
@@ -194,7 +201,7 @@ impl Local {
                 address,
                 broker_port,
                 controller_port,
-                internal_port: ports[at + 2],
+                internal_port,
                 metrics: SocketAddr::from((address, metrics_port)),
                 child: None,
                 is_upgraded: false,
@@ -222,7 +229,7 @@ impl Local {
             undo,
         };
         if let Some(layout) = cluster.layout.proxies {
-            cluster.proxies = Some(cluster.start_proxies(layout, &ports[4 * count as usize..])?);
+            cluster.proxies = Some(cluster.start_proxies(layout, proxy_ports)?);
         }
         let spares = cluster.topology().spares;
         spares.iter().for_each(|spare| cluster.excluded.exclude(&spare.name));
@@ -249,7 +256,7 @@ impl Local {
     /// listener and not at a proxy.
     fn time_sources(&self) -> Vec<(String, TimeSource)> {
         let mut partitions = 0..;
-        let ask = |node: &Node| match node.roles.has_broker() {
+        let source = |node: &Node| match node.roles.has_broker() {
             true => {
                 let at = SocketAddr::from((node.address, node.broker_port));
                 let partition = partitions.next().unwrap_or_default();
@@ -260,7 +267,7 @@ impl Local {
                 (node.member.name.clone(), TimeSource::Controller { at, id: node.member.id })
             }
         };
-        self.nodes.iter().map(ask).collect()
+        self.nodes.iter().map(source).collect()
     }
 
     /// The names of all nodes, including spares.
@@ -339,10 +346,10 @@ impl Local {
         let record = undo.starting(name, &software.command_marker(&config))?;
         let mut command = software.command(&config, node.metrics);
         if let Some(clocks) = &self.clocks {
-            clocks.follow(name, &mut command);
+            clocks.apply_to(name, &mut command);
         }
         if let Some(namespaces) = &self.namespaces {
-            command = inside(namespaces, name, &command)?;
+            command = in_namespace(namespaces, name, &command)?;
         }
         if let Some(proxies) = &self.proxies {
             proxies.node_starts(node.member.id);
@@ -439,8 +446,8 @@ impl Node {
             && self.fuse.as_ref().is_none_or(Fuse::is_mounted)
     }
 
-    /// All of its processes must have exited.
-    fn end_group(&mut self) {
+    /// Removes its control group, if it has one. All of its processes must have exited.
+    fn remove_control_group(&mut self) {
         if let Some(Err(error)) = self.group.take().map(ControlGroup::remove) {
             tracing::warn!(
                 node = self.member.name,
@@ -455,12 +462,12 @@ impl Drop for Local {
     fn drop(&mut self) {
         // The run may have failed: its processes and control groups are removed in any case.
         self.stop_all(Duration::ZERO);
-        self.nodes.iter_mut().for_each(Node::end_group);
+        self.nodes.iter_mut().for_each(Node::remove_control_group);
     }
 }
 
 /// The same command in the node's network namespace.
-fn inside(namespaces: &NetworkNamespaces, node: &str, command: &Command) -> Result<Command> {
+fn in_namespace(namespaces: &NetworkNamespaces, node: &str, command: &Command) -> Result<Command> {
     let mut inside = namespaces
         .command(node, command.get_program())
         .with_context(|| format!("{node} has no network namespace"))?;
@@ -476,7 +483,7 @@ fn inside(namespaces: &NetworkNamespaces, node: &str, command: &Command) -> Resu
 
 /// Reaps the node's process if it has exited. Returns the exit status.
 fn reap(node: &mut Node) -> Option<String> {
-    let status = node.child.as_mut()?.try_wait().ok()??;
+    let Ok(Some(status)) = node.child.as_mut()?.try_wait() else { return None };
     node.child = None;
     Some(status.to_string())
 }

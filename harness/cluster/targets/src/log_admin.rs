@@ -33,7 +33,9 @@ impl<'a> LogAdminClient<'a> {
         LogAdminClient { admin, topic, partitions, limit, interrupted }
     }
 
-    fn configure(&mut self, group: &str) -> Result<ShareGroupSettings, WaitError> {
+    /// Makes the group start at the earliest offset. Returns its settings if every broker has
+    /// applied that.
+    fn try_configure(&mut self, group: &str) -> Result<ShareGroupSettings, WaitError> {
         let admin = &mut self.admin;
         admin.require(Api::DESCRIBE_SHARE_GROUP_OFFSETS)?;
         // A cluster whose feature `share.version` is 0 lists the API, and refuses the request.
@@ -46,7 +48,7 @@ impl<'a> LogAdminClient<'a> {
                 return Err(WaitError::Retry(format!("broker {broker} has not applied them")));
             }
         }
-        settings(admin, group, brokers.first().copied())
+        read_settings(admin, group, brokers.first().copied())
     }
 }
 
@@ -64,7 +66,7 @@ impl LogAdmin for LogAdminClient<'_> {
             "the share group has its settings",
             self.limit,
             self.interrupted,
-            || self.configure(group),
+            || self.try_configure(group),
         )
     }
 
@@ -78,7 +80,8 @@ impl LogAdmin for LogAdminClient<'_> {
     }
 }
 
-fn settings(
+/// Reads a share group's settings. `broker` is asked for those that the group does not report.
+fn read_settings(
     admin: &mut Admin,
     group: &str,
     broker: Option<i32>,

@@ -49,11 +49,11 @@ const SESSIONS_END_WITHIN: Duration = Duration::from_secs(12);
 
 /// What the workers are prepared for.
 pub struct Setup<'a> {
-    /// That of cluster A.
+    /// The plan of cluster A, which contains the mirror.
     pub plan: &'a Plan,
     pub sites: [SiteSetup<'a>; 2],
     pub seed: u64,
-    /// Gets a directory for each worker.
+    /// The directory in which each worker gets its own.
     pub directory: PathBuf,
     /// The workers' topics stay on an external cluster.
     pub keeps_topics: bool,
@@ -64,7 +64,7 @@ pub struct Setup<'a> {
 pub struct SiteSetup<'a> {
     pub cluster: &'a dyn Cluster,
     pub run: u64,
-    /// Those of the workload.
+    /// The workload's topics.
     pub topics: Vec<String>,
 }
 
@@ -100,7 +100,7 @@ fn maker_of(plan: &Plan) -> Option<(&Mirror, &MirrorMaker)> {
     Some((mirror, mirror.maker.as_ref()?))
 }
 
-/// Each with `properties` in its own directory, and in a control group if a fault needs one.
+/// Gives each worker a directory with `properties`, and a control group if a fault needs one.
 fn create_workers(
     setup: &Setup<'_>,
     mirror: &Mirror,
@@ -183,7 +183,7 @@ impl Workers {
         Ok(Workers { software, properties, secrets, aliases, workers, links, to_clean, warnings })
     }
 
-    /// `MirrorMaker 4.3.1, 2 workers`
+    /// A description such as `MirrorMaker 4.3.1, 2 workers`.
     pub fn name(&self) -> String {
         let workers = counted(self.workers.len() as u64, "worker", "workers");
         format!("{}, {workers}", self.software.name())
@@ -218,7 +218,7 @@ impl Workers {
 
     /// Whether the workers copy the settings that MirrorMaker copies by default.
     pub fn syncs_settings(&self) -> bool {
-        // Either `config.properties.exclude` or `config.property.filter.class`.
+        // The prefix matches `config.properties.exclude` and `config.property.filter.class`.
         let has_filter =
             self.properties.0.keys().any(|(_, name)| name.starts_with("config.propert"));
         self.properties.is_enabled("sync.topic.configs", true) && !has_filter
@@ -229,12 +229,12 @@ impl Workers {
         self.properties.is_enabled("sync.topic.acls", true)
     }
 
-    /// About the properties, and about each restart by [`Workers::supervise`].
+    /// The warnings about the properties, and about each restart by [`Workers::supervise`].
     pub fn warnings(&self) -> Vec<String> {
         self.warnings.clone()
     }
 
-    /// For the nemesis, to which the workers are brokers.
+    /// The workers as a cluster for the nemesis, which treats them as brokers.
     pub fn topology(&self) -> Topology {
         let brokers = self.workers.iter().map(|worker| worker.member.clone()).collect();
         Topology { brokers, ..Topology::default() }
@@ -274,7 +274,7 @@ impl Workers {
     /// A worker has exited, or a task has failed.
     pub fn require_running(&mut self) -> Result<()> {
         for worker in &mut self.workers {
-            if let Some(failure) = worker.failure() {
+            if let Some(failure) = worker.why_failed() {
                 bail!(Refused::could_not_run(format!(
                     "MirrorMaker does not work: {failure}\nsee {}",
                     worker.log_path().display()
@@ -291,7 +291,7 @@ impl Workers {
         for at in 0..self.workers.len() {
             let worker = &mut self.workers[at];
             let name = worker.member.name.clone();
-            let Some(failure) = worker.failure() else { continue };
+            let Some(failure) = worker.why_failed() else { continue };
             if stopped.contains(&name) || !worker.may_restart() {
                 continue;
             }
@@ -337,11 +337,13 @@ impl Workers {
     }
 }
 
-/// `alias`: that of the other cluster, which is unique to the run.
+/// Deletes the group and the topics that the workers have created on a cluster. Their names begin
+/// with `alias`, the other cluster's alias, which is unique to the run.
 fn delete_created(bootstrap: &Bootstrap, alias: &str) -> Result<(), AdminError> {
     let mut admin = Admin::new(bootstrap, REQUEST_TIMEOUT);
     let deadline = Instant::now() + SESSIONS_END_WITHIN;
-    // The group has no offsets, so the coordinator also removes it some minutes after its members.
+    // A group that stays is no error: it has no offsets, so the coordinator removes it some minutes
+    // after its members.
     while let Err(error) = admin.delete_groups(&[format!("{alias}-mm2")])
         && error.has_code("NON_EMPTY_GROUP")
         && Instant::now() < deadline
@@ -349,7 +351,10 @@ fn delete_created(bootstrap: &Bootstrap, alias: &str) -> Result<(), AdminError> 
         std::thread::park_timeout(Duration::from_millis(250));
     }
     let topics = admin.cluster(None)?.topics.into_iter().map(|topic| topic.name);
-    external::delete(&mut admin, &Vec::from_iter(topics.filter(|name| name.starts_with(alias))))
+    external::delete_topics(
+        &mut admin,
+        &Vec::from_iter(topics.filter(|name| name.starts_with(alias))),
+    )
 }
 
 impl Drop for Workers {

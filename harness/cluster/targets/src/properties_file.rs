@@ -20,7 +20,8 @@ pub(crate) fn pairs(text: &str) -> impl Iterator<Item = (usize, String, String)>
 pub(crate) struct Providers(BTreeMap<String, String>);
 
 impl Providers {
-    /// `env` and `file` need no declaration: an operator may add that.
+    /// Finds the providers that a file declares. `env` and `file` are always known, because an
+    /// operator may add their declaration.
     pub fn parse(text: &str) -> Providers {
         let usual = [("env", "EnvVarConfigProvider"), ("file", "FileConfigProvider")];
         let declared = pairs(text).filter_map(|(_, key, class)| {
@@ -37,20 +38,25 @@ impl Providers {
         while let Some((before, rest)) = value.split_once("${")
             && let Some((reference, after)) = rest.split_once('}')
         {
-            let provided = reference
-                .split_once(':')
-                .and_then(|(name, key)| Some(provide(self.0.get(name)?, key)));
             resolved += before;
-            resolved += &provided.unwrap_or_else(|| Ok(format!("${{{reference}}}")))?;
+            if let Some((name, key)) = reference.split_once(':')
+                && let Some(class) = self.0.get(name)
+            {
+                resolved += &provide(class, key)?;
+            } else {
+                // A reference without a known provider stays as it is.
+                resolved += &format!("${{{reference}}}");
+            }
             value = after;
         }
         Ok(resolved + value)
     }
 }
 
+/// The value that a provider of this class returns for `KEY` or `PATH:KEY`.
 fn provide(class: &str, reference: &str) -> Result<String, String> {
     let (path, key) = reference.split_once(':').unwrap_or(("", reference));
-    let read = |path: &str| {
+    let read_file = |path: &str| {
         read(path).map_err(|error| format!("cannot read {path}: {error}; copy it to this machine"))
     };
     match class {
@@ -58,10 +64,10 @@ fn provide(class: &str, reference: &str) -> Result<String, String> {
             std::env::var(key).map_err(|_| format!("the variable {key} is not set; export it"))
         }
         "FileConfigProvider" => {
-            let found = pairs(&read(path)?).filter(|(_, name, _)| name == key).last();
+            let found = pairs(&read_file(path)?).filter(|(_, name, _)| name == key).last();
             found.map(|(.., value)| value).ok_or(format!("{path} has no {key}; add it"))
         }
-        "DirectoryConfigProvider" => Ok(read(&format!("{path}/{key}"))?.trim().into()),
+        "DirectoryConfigProvider" => Ok(read_file(&format!("{path}/{key}"))?.trim().into()),
         _ => Err(format!("highwater cannot run {class}; use ${{env:NAME}} or ${{file:PATH:KEY}}")),
     }
 }

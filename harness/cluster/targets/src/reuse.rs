@@ -21,7 +21,8 @@ pub fn wait_for_health(
     let mut admin = Admin::new(bootstrap, REQUEST_TIMEOUT);
     wait_for("every replica and voter is in sync", limit, interrupted, || {
         let cluster = admin.cluster(None).map_err(|error| WaitError::Retry(error.to_string()))?;
-        let problem = external::health::problem(&mut admin, true, &cluster.topics);
+        let has_voters = true;
+        let problem = external::health::why_unhealthy(&mut admin, has_voters, &cluster.topics);
         problem.map_or(Ok(()), |problem| Err(WaitError::Retry(problem)))
     })?;
     Ok(())
@@ -32,5 +33,5 @@ pub fn wait_for_health(
 /// # Errors
 /// A topic cannot be deleted. The others are deleted all the same.
 pub fn delete_topics(plan: &Plan, bootstrap: &Bootstrap) -> Result<()> {
-    Ok(external::delete(&mut Admin::new(bootstrap, REQUEST_TIMEOUT), &topics::names(plan))?)
+    Ok(external::delete_topics(&mut Admin::new(bootstrap, REQUEST_TIMEOUT), &topics::names(plan))?)
 }

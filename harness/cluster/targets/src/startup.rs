@@ -136,7 +136,7 @@ fn placement_like(topic: &Topic) -> Vec<Vec<i32>> {
     topic.partitions.iter().map(|partition| partition.replicas.clone()).collect()
 }
 
-/// Empty: the cluster chooses.
+/// The replicas of each partition of the plan's topic. Empty: the cluster chooses them.
 fn planned_placement(plan: &Plan) -> Vec<Vec<i32>> {
     if plan.program.is_none() || !plan.topic.replicas.is_empty() {
         return plan.topic.replicas.clone();

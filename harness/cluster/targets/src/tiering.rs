@@ -37,12 +37,14 @@ pub(crate) fn kafka_home(plan: &Plan) -> Result<Option<String>> {
     Ok(default.or(plan.target.kafka_home.clone()))
 }
 
-/// A tiered plan needs Maven in any case, so it does not have to name a release.
+/// The release for a tiered plan that names none. Such a plan needs Maven in any case, so highwater
+/// can fetch one.
 fn default_release(plan: &Plan) -> Result<Option<Release>> {
     let is_named = plan.target.kafka_home.is_some() || std::env::var_os(HOME_VARIABLE).is_some();
     (plan.topic.tiered && !is_named).then(|| Release::new(releases::DEFAULT)).transpose()
 }
 
+/// The release of the storage plugin that matches this Kafka.
 fn plugin_release(kafka: &Distribution) -> Result<Release> {
     if kafka.release() < SINCE {
         let ((major, minor), version) = (SINCE, &kafka.version);
@@ -94,11 +96,11 @@ pub(crate) fn create_store(
     Ok((store, properties.into()))
 }
 
-/// Returns the plugin's class path.
+/// Compiles the plugin into the directory, and returns its class path.
 fn compile_plugin(directory: &Path, kafka: &Distribution) -> Result<String> {
     let libs = plugin_release(kafka)?.home().join("libs");
-    let all = [libs.clone(), kafka.home.join("libs")];
-    javac::compile(directory, PLUGIN_CLASS, PLUGIN_SOURCE, &all).with_context(|| {
+    let all_libs = [libs.clone(), kafka.home.join("libs")];
+    javac::compile(directory, PLUGIN_CLASS, PLUGIN_SOURCE, &all_libs).with_context(|| {
         format!(
             "cannot compile the storage plugin with Apache Kafka {} (--kafka VERSION selects \
              another release)",

@@ -79,7 +79,7 @@ fn check_in_sync(topic: &Topic, partitions: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// Parses the topic settings that determine durability.
+/// Parses the topic settings that determine durability. One that is missing gets Kafka's default.
 pub fn settings_in_force(
     partitions: u32,
     replication_factor: u16,

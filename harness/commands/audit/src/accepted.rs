@@ -14,7 +14,7 @@ const RENAMED: [(&str, &str); 4] = [
     ("ticket", "reason"),
 ];
 
-/// The entries that have not expired.
+/// The entries of the file that have not expired.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Accepted {
@@ -81,7 +81,7 @@ impl Accepted {
         reason(&self.finding, fingerprint)
     }
 
-    /// `None`: this subject of the rule is not accepted.
+    /// Why the risk of this rule is accepted for the topic or node `name`. `None`: it is not.
     pub(crate) fn reason_for_risk(&self, rule: &str, name: &str) -> Option<String> {
         reason(&self.risk, &format!("{rule}: {name}"))
     }

@@ -14,7 +14,7 @@ use known_bugs::{Bug, Component, Release};
 use releases::Releases;
 use reports::audit::{Certainty, KnownBug, KnownBugs};
 
-/// In the file of accepted risks. Its names are the ids of the catalogue.
+/// The rule by which the file of `--accepted` names a bug of the catalogue: `known-bug: ID`.
 pub(crate) const RULE: &str = "known-bug";
 
 /// Compares the release that the user has stated with what the brokers report.
@@ -25,6 +25,7 @@ pub fn check_release(snapshot: &Snapshot, stated: Release) -> Result<(), String>
     Releases::reported(snapshot).check(stated)
 }
 
+/// The bugs that lose data, and that the cluster may have.
 pub(crate) fn applying(snapshot: &Snapshot, question: &Question) -> KnownBugs {
     let releases = question.release.map_or_else(|| Releases::reported(snapshot), Releases::Stated);
     let losing_data = known_bugs::ALL.iter().filter(|bug| bug.effect.loses_data());
@@ -33,12 +34,12 @@ pub(crate) fn applying(snapshot: &Snapshot, question: &Question) -> KnownBugs {
         software: releases.to_string(),
         gap: releases.gap(),
         fails_audit: question.fails_on_known_bugs,
-        bugs: losing_data.filter_map(|bug| applied(bug, &releases, snapshot, question)).collect(),
+        bugs: losing_data.filter_map(|bug| entry_for(bug, &releases, snapshot, question)).collect(),
     }
 }
 
-/// `None`: the cluster does not have the bug.
-fn applied(
+/// The bug as the audit lists it. `None`: the cluster does not have it.
+fn entry_for(
     bug: &'static Bug,
     releases: &Releases,
     snapshot: &Snapshot,
@@ -51,7 +52,8 @@ fn applied(
     };
     let mut topics = Vec::new();
     for feature in bug.needs {
-        topics.extend(features::users(*feature, snapshot, question)?);
+        // A cluster that does not use one of the features does not have the bug.
+        topics.extend(features::topics_using(*feature, snapshot, question)?);
     }
     Some(KnownBug {
         id: bug.id,

@@ -35,13 +35,16 @@ impl KnownSettings {
         let mut changes: BTreeMap<String, Vec<String>> = BTreeMap::new();
         let mut add = |name: &str, text| changes.entry(text).or_default().push(name.to_string());
         for (name, settings) in &mut self.0 {
-            match (former.remove(name), &*settings) {
-                (None, _) => add(name, "new".to_string()),
-                (Some(before), None) => *settings = before,
-                (Some(Some(before)), Some(now)) => {
+            let Some(former_settings) = former.remove(name) else {
+                add(name, "new".to_string());
+                continue;
+            };
+            match (former_settings, &*settings) {
+                (before, None) => *settings = before,
+                (Some(before), Some(now)) => {
                     differences(&before, now).for_each(|text| add(name, text))
                 }
-                (Some(None), Some(_)) => {}
+                (None, Some(_)) => {}
             }
         }
         former.keys().for_each(|name| add(name, "no longer listed".to_string()));
@@ -60,7 +63,7 @@ fn differences<'a>(before: &'a Settings, now: &'a Settings) -> impl Iterator<Ite
     })
 }
 
-/// Without what it inherits: those changes are the brokers'.
+/// The topic's own settings. A change of an inherited one is reported for the brokers.
 fn topic_settings(topic: &Topic) -> Option<Settings> {
     let mut settings = topic.config.as_ref()?.own.clone();
     settings.retain(|name, _| !plan::external::is_secret(name));

@@ -9,29 +9,33 @@ use reports::audit::Class;
 use reports::formatting::counted;
 use std::collections::BTreeMap;
 
-/// The worst of a topic's partitions, in each respect. The weakest topics are ordered first.
+/// How exposed a topic is to failures: the worst of its partitions, in each respect. The order of
+/// the fields sorts the weakest topics first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Exposure {
     acks: Acks,
     copies: usize,
     has_clean_elections: bool,
-    /// So many further brokers that are down stop writes.
-    stopping_brokers: usize,
+    /// How many more brokers have to be down to stop writes.
+    brokers_to_stop_writes: usize,
     records_survive_a_rack: bool,
     writes_survive_a_rack: bool,
     replicas: usize,
     min_isr: usize,
-    /// A power loss destroys no copy.
+    /// Records are synced before they are acknowledged, so a power loss destroys no copy.
     syncs: bool,
+    /// acks=all is refused, because `min.insync.replicas` is above the replication factor.
     is_unsatisfiable: bool,
+    /// The topic inherits from a broker whose defaults are not known.
     is_uncertain: bool,
 }
 
-/// `acks`: of the application's producer.
+/// Groups the topics with the same exposure into one class. `acks` is the setting of the
+/// application's producer.
 pub(crate) fn classify(snapshot: &Snapshot, acks: Acks) -> Vec<Class> {
     let mut classes: BTreeMap<Exposure, Vec<String>> = BTreeMap::new();
     for topic in &snapshot.topics {
-        // The coordinators write to internal topics.
+        // Internal topics are written by the coordinators, not by the application.
         let acks = if topic.is_internal { Acks::All } else { acks };
         if let Some(exposure) = Exposure::assess(snapshot, topic, acks) {
             classes.entry(exposure).or_default().push(topic.name.clone());
@@ -55,12 +59,12 @@ impl Exposure {
             .iter()
             .map(|effective| effective.for_loss)
             .min_by_key(|layout| (layout.copies(model), *layout))?;
-        let stopping = |effective: &Effective| stopping_brokers(effective, acks, model);
-        let stopping_with_quorum = |effective: &Effective| {
-            let by_replicas = stopping(effective);
-            match stopping_voters(snapshot, &effective.partition.in_sync) {
-                Some(by_voters) => by_replicas.min(by_voters),
-                None => by_replicas,
+        let by_replicas = |effective: &Effective| replicas_to_stop_writes(effective, acks, model);
+        let by_replicas_or_quorum = |effective: &Effective| {
+            let replicas = by_replicas(effective);
+            match brokers_to_stop_quorum(snapshot, &effective.partition.in_sync) {
+                Some(by_quorum) => replicas.min(by_quorum),
+                None => replicas,
             }
         };
         let in_rack = |nodes: &[i32]| snapshot.most_in_one_rack(nodes);
@@ -69,13 +73,13 @@ impl Exposure {
             copies: weakest.copies(model),
             has_clean_elections: !weakest.unclean
                 || all.iter().all(|effective| effective.for_loss.replicas < 2),
-            stopping_brokers: all.iter().map(stopping_with_quorum).min()?,
+            brokers_to_stop_writes: all.iter().map(by_replicas_or_quorum).min()?,
             records_survive_a_rack: all.iter().all(|effective| {
                 in_rack(&effective.partition.target()) < effective.for_loss.copies(model)
             }),
             writes_survive_a_rack: all
                 .iter()
-                .all(|effective| in_rack(&effective.partition.in_sync) < stopping(effective)),
+                .all(|effective| in_rack(&effective.partition.in_sync) < by_replicas(effective)),
             replicas: weakest.replicas,
             min_isr: weakest.min_isr,
             is_unsatisfiable: acks == Acks::All
@@ -102,6 +106,7 @@ impl Exposure {
         }
     }
 
+    /// The smallest failure that loses acknowledged records, in words.
     fn loss(&self, snapshot: &Snapshot) -> String {
         match self.acks {
             Acks::None => "one closed connection, or one change of leader".into(),
@@ -122,20 +127,21 @@ impl Exposure {
             return format!("a crash {failure}, even with intact disks");
         }
         let lacks_elr = snapshot.model == DurabilityModel::Isr && snapshot.has_elr != Some(true);
-        let last = match self.copies > 1 {
-            true if !self.has_clean_elections => {
-                "; or on 1 that restarts while the others are down"
-            }
-            true if lacks_elr => {
-                "; without eligible leader replicas (KIP-966), also on 1 that is the last in sync"
-            }
-            _ => "",
+        let on_one_broker = if self.copies <= 1 {
+            ""
+        } else if !self.has_clean_elections {
+            "; or on 1 that restarts while the others are down"
+        } else if lacks_elr {
+            "; without eligible leader replicas (KIP-966), also on 1 that is the last in sync"
+        } else {
+            ""
         };
-        format!("{what} {failure}{last}")
+        format!("{what} {failure}{on_one_broker}")
     }
 
+    /// The smallest failure that stops writes, in words.
     fn outage(&self, snapshot: &Snapshot) -> String {
-        match self.stopping_brokers {
+        match self.brokers_to_stop_writes {
             0 => "writes fail now".into(),
             _ if matches!(snapshot.quorum, Quorum::Unreachable(_)) => {
                 "1 broker down, which may be so now: no controller responds".into()
@@ -155,7 +161,8 @@ fn brokers(count: usize) -> String {
     counted(count as u64, "broker", "brokers")
 }
 
-fn stopping_brokers(effective: &Effective, acks: Acks, model: DurabilityModel) -> usize {
+/// How many of the partition's in-sync replicas have to be down to stop its writes.
+fn replicas_to_stop_writes(effective: &Effective, acks: Acks, model: DurabilityModel) -> usize {
     let in_sync = effective.partition.in_sync.len();
     if !effective.partition.has_leader {
         0
@@ -168,15 +175,19 @@ fn stopping_brokers(effective: &Effective, acks: Acks, model: DurabilityModel) -
     }
 }
 
-/// The fewest brokers that include an in-sync replica, and so many voters that the quorum loses its
-/// majority: then no leader is elected, and no ISR shrinks. `None`: too few voters are brokers.
-fn stopping_voters(snapshot: &Snapshot, in_sync: &[i32]) -> Option<usize> {
+/// How many brokers have to be down to stop writes by way of the quorum. They must include so many
+/// voters that it loses its majority, and an in-sync replica: then no leader is elected, and no ISR
+/// shrinks. `None`: too few voters are brokers.
+fn brokers_to_stop_quorum(snapshot: &Snapshot, in_sync: &[i32]) -> Option<usize> {
     let Quorum::Kraft(voters) = &snapshot.quorum else { return None };
     let up = || voters.iter().filter(|(_, is_up)| **is_up).map(|(id, _)| id);
-    let needed = (up().count() + 1).saturating_sub(guarantee::majority(voters.len()));
-    let has_replica = needed > 0 && up().any(|id| in_sync.contains(id));
-    let brokers = up().filter(|id| snapshot.brokers.contains_key(id)).count();
-    (brokers >= needed).then_some(needed + usize::from(!has_replica))
+    let voters_to_stop = (up().count() + 1).saturating_sub(guarantee::majority(voters.len()));
+    let voting_brokers = up().filter(|id| snapshot.brokers.contains_key(id)).count();
+    if voting_brokers < voters_to_stop {
+        return None;
+    }
+    let includes_replica = voters_to_stop > 0 && up().any(|id| in_sync.contains(id));
+    Some(if includes_replica { voters_to_stop } else { voters_to_stop + 1 })
 }
 
 /// Whether a record is synced before it is acknowledged.

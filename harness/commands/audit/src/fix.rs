@@ -13,7 +13,7 @@ use reports::audit::Step;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-/// What the commands refer to.
+/// What the commands of a fix need to reach the cluster and their files.
 #[derive(Default)]
 pub struct Commands {
     pub bootstrap: String,
@@ -22,10 +22,11 @@ pub struct Commands {
     pub directory: PathBuf,
 }
 
+/// Writes the steps that fix each risk, and collects the files that those read.
 pub(crate) struct Writer<'a> {
     snapshot: &'a Snapshot,
     commands: &'a Commands,
-    /// Names and contents.
+    /// The name and the content of each file.
     pub files: Vec<(String, String)>,
 }
 
@@ -46,9 +47,11 @@ impl<'a> Writer<'a> {
         let mut steps = Vec::new();
         if (from.replicas, from.in_one_rack) != (to.replicas, to.in_one_rack) {
             let best = place(self.snapshot, &[], to.replicas, 0);
-            let is_crowded = self.snapshot.most_in_one_rack(&best) > to.in_one_rack;
-            if best.len() < to.replicas || from.in_one_rack > 1 && is_crowded {
-                let racks = if from.in_one_rack > 1 { " in three racks" } else { "" };
+            let is_about_racks = from.in_one_rack > 1;
+            let lacks_racks =
+                is_about_racks && self.snapshot.most_in_one_rack(&best) > to.in_one_rack;
+            if best.len() < to.replicas || lacks_racks {
+                let racks = if is_about_racks { " in three racks" } else { "" };
                 return vec![Step::Instruction(format!(
                     "The fix is {}, and needs {} live brokers{racks}. Add or start them, and \
                      audit again for the commands.",
@@ -66,8 +69,9 @@ impl<'a> Writer<'a> {
             }
             steps.extend(self.reassign(risk, to.replicas));
         }
+        let reassigns = !steps.is_empty();
         // A new replica may be on a broker with another default.
-        let pins_min_isr = !steps.is_empty() && self.defaults_differ();
+        let pins_min_isr = reassigns && self.defaults_differ();
         let mut settings = Vec::new();
         if from.min_isr != to.min_isr || pins_min_isr {
             settings.push(format!("{MIN_ISR}={}", to.min_isr));
@@ -78,7 +82,7 @@ impl<'a> Writer<'a> {
         if !settings.is_empty() && self.snapshot.model == DurabilityModel::Isr {
             let mut partitions = risk.subjects.values().flatten();
             let lags = partitions.any(|partition| partition.in_sync.len() < to.min_isr);
-            if !steps.is_empty() || lags && to.min_isr > from.min_isr {
+            if reassigns || (lags && to.min_isr > from.min_isr) {
                 steps.push(Step::Instruction("When all replicas are in sync:".into()));
             }
             steps.push(self.configure(risk, &settings.join(",")));
@@ -86,6 +90,7 @@ impl<'a> Writer<'a> {
         steps
     }
 
+    /// Whether the live brokers have different defaults of `min.insync.replicas`.
     fn defaults_differ(&self) -> bool {
         let live = self.snapshot.brokers.values().filter(|broker| broker.is_up);
         live.map(|broker| broker.setting(MIN_ISR)).collect::<BTreeSet<_>>().len() > 1
@@ -94,19 +99,21 @@ impl<'a> Writer<'a> {
     fn reassign(&mut self, risk: &Risk, count: usize) -> [Step; 2] {
         let mut rows = Vec::new();
         for (topic, partitions) in &risk.subjects {
-            // The same in all findings, so that their fixes do not undo each other.
-            let start: usize = topic.bytes().map(usize::from).sum();
+            // The choice of new brokers depends on the topic's name. So it is the same in all
+            // findings, and their fixes do not undo each other.
+            let name_hash: usize = topic.bytes().map(usize::from).sum();
             for partition in partitions {
                 let number = partition.number;
-                let replicas =
-                    place(self.snapshot, &partition.target(), count, start + number as usize);
+                let rotation = name_hash + number as usize;
+                let replicas = place(self.snapshot, &partition.target(), count, rotation);
                 rows.push(format!(
                     r#"{{"topic":{topic:?},"partition":{number},"replicas":{replicas:?}}}"#
                 ));
             }
         }
         let json = format!("{{\"version\":1,\"partitions\":[\n{}\n]}}\n", rows.join(",\n"));
-        let arguments = format!("--execute --reassignment-json-file {}", self.file("json", json));
+        let arguments =
+            format!("--execute --reassignment-json-file {}", self.add_file("json", json));
         [
             Step::Instruction(format!(
                 "Reassign to {count} replicas; large topics need --throttle."
@@ -122,7 +129,9 @@ impl<'a> Writer<'a> {
         let topics: Vec<String> = risk.subjects.keys().map(|topic| quoted(topic)).collect();
         Step::Command(match topics.as_slice() {
             [topic] => format!("{command} {topic}"),
-            _ => format!("xargs -n 1 {command} < {}", self.file("txt", topics.join("\n") + "\n")),
+            _ => {
+                format!("xargs -n 1 {command} < {}", self.add_file("txt", topics.join("\n") + "\n"))
+            }
         })
     }
 
@@ -135,7 +144,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Adds a file unless there is an equal one, and returns its path for a shell.
-    fn file(&mut self, extension: &str, content: String) -> String {
+    fn add_file(&mut self, extension: &str, content: String) -> String {
         let equal = self.files.iter().position(|(_, other)| *other == content);
         let name = format!("fix-{}.{extension}", equal.unwrap_or(self.files.len()) + 1);
         let path = quoted(&self.commands.directory.join(&name).to_string_lossy());
@@ -146,32 +155,33 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// The nearest layout that survives the loss of a rack. If this cluster has no room for one, that
-/// for three racks.
+/// The nearest layout that survives the loss of a rack. If this cluster has no room for one, the
+/// result is the layout for three racks.
 pub(crate) fn across_racks(snapshot: &Snapshot, from: Layout) -> Layout {
     let fitting = |replicas: usize| {
         let placed = place(snapshot, &[], replicas, 0);
         let in_one_rack = snapshot.most_in_one_rack(&placed);
+        // Writes must continue without the fullest rack, and need a copy outside of it.
         let min_isr = from.min_isr.min(replicas - in_one_rack).max(in_one_rack + 1);
         let to = Layout { replicas, min_isr, in_one_rack, ..from };
-        (placed.len() == replicas && to.spare(snapshot.model) >= in_one_rack).then_some(to)
+        (placed.len() == replicas && to.spare_replicas(snapshot.model) >= in_one_rack).then_some(to)
     };
     (from.replicas..=from.replicas + 1).find_map(fitting).unwrap_or(Layout::SOUND)
 }
 
 /// Up to `count` live brokers, spread over the racks as evenly as possible, preferably those of
-/// `present`. `turn` decides among the others.
-fn place(snapshot: &Snapshot, present: &[i32], count: usize, turn: usize) -> Vec<i32> {
+/// `present`. `rotation` decides which of the other brokers is tried first.
+fn place(snapshot: &Snapshot, present: &[i32], count: usize, rotation: usize) -> Vec<i32> {
     let mut others: Vec<i32> = snapshot.live_brokers().filter(|id| !present.contains(id)).collect();
-    let first = turn % others.len().max(1);
+    let first = rotation % others.len().max(1);
     others.rotate_left(first);
     let kept = present.iter().copied().filter(|id| !snapshot.is_down(*id));
     let mut candidates: Vec<i32> = kept.chain(others).collect();
-    let mut placed = Vec::new();
+    let mut placed: Vec<i32> = Vec::new();
     while placed.len() < count {
-        let in_rack_with =
-            |most| candidates.iter().position(|id| snapshot.in_rack_of(*id, &placed) <= most);
-        let Some(at) = (0..count).find_map(in_rack_with) else { break };
+        // The first of the candidates whose rack has the fewest replicas so far.
+        let replicas_in_rack = |at: &usize| snapshot.in_rack_of(candidates[*at], &placed);
+        let Some(at) = (0..candidates.len()).min_by_key(replicas_in_rack) else { break };
         placed.push(candidates.remove(at));
     }
     placed

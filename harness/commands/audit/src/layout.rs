@@ -15,16 +15,16 @@ pub(crate) struct Layout {
 }
 
 impl Layout {
-    /// The smallest one without a risk.
+    /// The smallest layout without a risk.
     pub const SOUND: Layout = Layout { replicas: 3, min_isr: 2, unclean: false, in_one_rack: 1 };
 
-    /// The copies of an acknowledged record.
+    /// The fewest replicas that have a record when it is acknowledged with acks=all.
     pub fn copies(self, model: DurabilityModel) -> usize {
         guarantee::copies(model, self.replicas, self.min_isr)
     }
 
     /// The number of replicas without which writes continue.
-    pub fn spare(self, model: DurabilityModel) -> usize {
+    pub fn spare_replicas(self, model: DurabilityModel) -> usize {
         self.replicas.saturating_sub(self.copies(model))
     }
 
@@ -35,7 +35,8 @@ impl Layout {
 
     /// Whether a rack stops writes although one broker does not.
     pub fn rack_stops_writes(self, model: DurabilityModel) -> bool {
-        (1..self.in_one_rack).contains(&self.spare(model))
+        let spare_replicas = self.spare_replicas(model);
+        spare_replicas > 0 && spare_replicas < self.in_one_rack
     }
 
     /// The nearest layout that survives the loss of one broker with its disk.
@@ -65,9 +66,9 @@ impl Layout {
 #[derive(Clone, Copy)]
 pub(crate) struct Effective<'a> {
     pub partition: &'a Partition,
-    /// With the lowest `min.insync.replicas`.
+    /// The worst case for a loss: the layout with the lowest `min.insync.replicas`.
     pub for_loss: Layout,
-    /// With the highest.
+    /// The worst case for an outage: the layout with the highest `min.insync.replicas`.
     pub for_outage: Layout,
     /// The in-sync replicas that a write needs now. Those of a reassignment count as replicas.
     pub required: usize,
@@ -77,7 +78,7 @@ pub(crate) struct Effective<'a> {
     pub is_uncertain: bool,
 }
 
-/// The partitions of a topic.
+/// Each partition of a topic, with the settings that are in force for it.
 pub(crate) fn effective<'a>(
     snapshot: &'a Snapshot,
     topic: &'a Topic,
@@ -85,19 +86,19 @@ pub(crate) fn effective<'a>(
     let is_isr = snapshot.model == DurabilityModel::Isr;
     let has_racks = snapshot.rack_count() > 1;
     // The active controller applies its own default, and any broker may become that.
-    let mut unclean =
+    let mut unclean_values =
         snapshot.brokers.keys().filter_map(|id| value_on(snapshot, topic, *id, UNCLEAN));
-    let unclean = is_isr && unclean.any(|value| value.eq_ignore_ascii_case("true"));
+    let unclean = is_isr && unclean_values.any(|value| value.eq_ignore_ascii_case("true"));
     let inherits = |name| topic.config.as_ref().is_none_or(|config| !config.own.contains_key(name));
-    let inherits = is_isr && (inherits(MIN_ISR) || inherits(UNCLEAN));
+    let depends_on_defaults = is_isr && (inherits(MIN_ISR) || inherits(UNCLEAN));
     topic.partitions.iter().map(move |partition| {
-        let min_isr = |id: &i32| value_on(snapshot, topic, *id, MIN_ISR)?.parse::<usize>().ok();
-        let values: Vec<usize> = partition.replicas.iter().filter_map(min_isr).collect();
+        let min_isr_on = |id: &i32| value_on(snapshot, topic, *id, MIN_ISR)?.parse::<usize>().ok();
+        let min_isrs: Vec<usize> = partition.replicas.iter().filter_map(min_isr_on).collect();
         let target = partition.target();
         let in_one_rack = if has_racks { snapshot.most_in_one_rack(&target) } else { 1 };
-        let [for_loss, for_outage] = [values.iter().min(), values.iter().max()].map(|min_isr| {
-            Layout { replicas: target.len(), min_isr: *min_isr.unwrap_or(&0), unclean, in_one_rack }
-        });
+        let layout = |min_isr| Layout { replicas: target.len(), min_isr, unclean, in_one_rack };
+        let for_loss = layout(min_isrs.iter().copied().min().unwrap_or(0));
+        let for_outage = layout(min_isrs.iter().copied().max().unwrap_or(0));
         let is_unread =
             |id| snapshot.brokers.get(id).is_none_or(|broker| broker.settings.is_none());
         Effective {
@@ -110,7 +111,7 @@ pub(crate) fn effective<'a>(
                 for_outage.min_isr,
             ),
             is_unsatisfiable: is_isr && !snapshot.caps_min_isr && for_outage.min_isr > target.len(),
-            is_uncertain: inherits && partition.replicas.iter().any(is_unread),
+            is_uncertain: depends_on_defaults && partition.replicas.iter().any(is_unread),
         }
     })
 }

@@ -40,9 +40,10 @@ use twin::Twin;
 pub struct Question {
     pub application: Application,
     pub accepted: Accepted,
+    /// The nodes and racks that the user wants to take down.
     pub without: Vec<Without>,
     pub source: Option<Source>,
-    /// Of the brokers. [`check_release`] compares it with what they report.
+    /// The brokers' release. [`check_release`] compares it with what they report.
     pub release: Option<known_bugs::Release>,
     pub fails_on_known_bugs: bool,
 }
@@ -56,7 +57,8 @@ pub struct Answer {
     pub files: Vec<(String, String)>,
 }
 
-/// An audit passes only with a broker that has described the cluster, and without a risk or a gap.
+/// An audit passes only with a broker that has described the cluster, and without a risk or a gap:
+/// a part of the cluster that was not audited.
 fn status(snapshot: &Snapshot, has_risk: bool, gaps: &[Named]) -> Status {
     let mut parts = Vec::from_iter(snapshot.live_brokers().map(|_| VerdictKind::Held));
     if !gaps.is_empty() {
@@ -78,6 +80,7 @@ pub fn answer(snapshot: &Snapshot, question: &Question, commands: &Commands) -> 
         question.source.iter().flat_map(|source| rules::copies::risks(snapshot, source));
     let risks = rules::all(snapshot, &question.application).into_iter().chain(copy_risks);
     let mut risks: Vec<_> = risks.flat_map(|risk| question.accepted.split(risk)).collect();
+    // Open risks come before accepted ones, and the worst are first.
     risks.sort_by_key(|(accepted, risk)| (accepted.is_some(), risk.rule.severity(), risk.rule));
     let twins = risks.iter().map(|(_, risk)| risk.twin.clone()).collect();
     let mut fixes = fix::Writer::new(snapshot, commands);

@@ -103,7 +103,7 @@ fn affected<'a>(snapshot: &'a Snapshot, nodes: &BTreeSet<i32>) -> Vec<Affected<'
     affected
 }
 
-fn about(topics: BTreeSet<&str>, text: &str) -> Named {
+fn about_topics(topics: BTreeSet<&str>, text: &str) -> Named {
     Named { text: text.into(), names: topics.into_iter().map(String::from).collect() }
 }
 
@@ -119,7 +119,7 @@ fn harmed_topics(snapshot: &Snapshot, nodes: &BTreeSet<i32>) -> Vec<Named> {
         };
         harmed.entry(text).or_default().insert(topic);
     }
-    harmed.into_iter().map(|(text, topics)| about(topics, text)).collect()
+    harmed.into_iter().map(|(text, topics)| about_topics(topics, text)).collect()
 }
 
 fn harmed_cluster(snapshot: &Snapshot, nodes: &BTreeSet<i32>) -> Option<Named> {
@@ -135,6 +135,7 @@ fn harmed_cluster(snapshot: &Snapshot, nodes: &BTreeSet<i32>) -> Option<Named> {
     (left < majority(voters.len())).then(|| Named::plain(text))
 }
 
+/// The reasons why the answer is not known.
 fn doubts(snapshot: &Snapshot, without: &[Without]) -> Vec<Named> {
     let mut doubts = Vec::new();
     if !snapshot.gaps.is_empty() {
@@ -143,7 +144,8 @@ fn doubts(snapshot: &Snapshot, without: &[Without]) -> Vec<Named> {
     if snapshot.quorum == Quorum::Unknown {
         doubts.push(Named::plain("the voters of the controller quorum are not known"));
     }
-    if !without.iter().any(|selection| matches!(selection, Without::Rack(_))) {
+    let names_a_rack = without.iter().any(|selection| matches!(selection, Without::Rack(_)));
+    if !names_a_rack {
         return doubts;
     }
     if snapshot.quorum == Quorum::ZooKeeper {
@@ -159,11 +161,12 @@ fn doubts(snapshot: &Snapshot, without: &[Without]) -> Vec<Named> {
     doubts
 }
 
+/// What the user should know although the nodes can be taken down.
 fn remarks(snapshot: &Snapshot, nodes: &BTreeSet<i32>) -> Vec<Named> {
     let alone = affected(snapshot, nodes).into_iter().filter(|partition| partition.left == 1);
     let topics: BTreeSet<&str> = alone.map(|partition| partition.topic).collect();
     if topics.is_empty() {
         return Vec::new();
     }
-    vec![about(topics, "writes would continue, but with only one copy")]
+    vec![about_topics(topics, "writes would continue, but with only one copy")]
 }

@@ -14,13 +14,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// After requests for the controller have failed, so many brokers are asked again, each so long.
+/// Brokers forward requests for the controller. The quorum counts as unreachable once that has
+/// failed at so many brokers.
 const FORWARDERS_MAX: usize = 3;
 const FORWARDER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The settings of one topic take about 2 kB.
 const TOPICS_PER_REQUEST: usize = 500;
 
-/// `target` adds what the cluster does not report: its durability model, and further racks.
+/// Takes the snapshot. `target` adds what the cluster does not report: its durability model, and
+/// further racks.
 ///
 /// # Errors
 /// The cluster's metadata cannot be read. Any other failed request only leaves a gap.
@@ -39,20 +41,21 @@ pub fn read(bootstrap: &Bootstrap, target: &Target, wall_ms: i64) -> Result<Snap
     };
     let mut reader = Reader { admin, listed, has_controller_failed: false, snapshot };
     for name in failed {
-        reader.hide(name, "the metadata has an error instead of the partitions; audit again");
+        let why = "the metadata has an error instead of the partitions; audit again";
+        reader.add_hidden_topic(name, why);
     }
-    reader.reassignments();
-    reader.brokers();
-    reader.quorum();
-    reader.features();
-    reader.topic_settings();
-    reader.hidden_topics();
+    reader.read_reassignments();
+    reader.read_brokers();
+    reader.read_quorum();
+    reader.read_features();
+    reader.read_topic_settings();
+    reader.find_hidden_topics();
     add_racks(&mut reader.snapshot.racks, target.racks.as_deref().unwrap_or_default());
     Ok(reader.snapshot)
 }
 
-/// With the names of the topics that have errors. One response for all topics may be too large, or
-/// take too long.
+/// The cluster's metadata, and the names of the topics that have errors in it. One response for all
+/// topics may be too large or take too long, so after an error the topics are read in pages.
 fn metadata(admin: &mut Admin) -> Result<(admin::Cluster, Vec<String>), AdminError> {
     admin.cluster_and_failed_topics(None).or_else(|error| {
         let cluster = admin.cluster(Some(&[]))?;
@@ -97,7 +100,8 @@ fn snapshot_from_metadata(cluster: admin::Cluster) -> Snapshot {
     Snapshot { brokers, racks: cluster.racks, topics, ..Snapshot::default() }
 }
 
-/// Adds the `racks` of a cluster file. Each is named by the `broker.rack` of one of its nodes.
+/// Adds the `racks` of a cluster file: lists of node names such as `n1` or `c9`. Each is named by
+/// the `broker.rack` of one of its nodes, or else by its number.
 fn add_racks(racks: &mut BTreeMap<i32, String>, listed: &[Vec<String>]) {
     for (number, nodes) in (1..).zip(listed) {
         let ids = || nodes.iter().filter_map(|name| name.get(1..)?.parse::<i32>().ok());
@@ -111,7 +115,7 @@ fn add_racks(racks: &mut BTreeMap<i32, String>, listed: &[Vec<String>]) {
 
 struct Reader {
     admin: Admin,
-    /// Each broker in the metadata.
+    /// The address of each broker in the metadata.
     listed: BTreeMap<i32, Bootstrap>,
     /// An earlier request for the controller has failed with a retriable error.
     has_controller_failed: bool,
@@ -119,7 +123,8 @@ struct Reader {
 }
 
 impl Reader {
-    fn gap(&mut self, name: Option<String>, text: &str) {
+    /// Records what could not be read. Names with the same `text` share one gap.
+    fn add_gap(&mut self, name: Option<String>, text: &str) {
         let gaps = &mut self.snapshot.gaps;
         match gaps.iter_mut().find(|gap| gap.text == text) {
             Some(gap) => gap.names.extend(name),
@@ -127,27 +132,27 @@ impl Reader {
         }
     }
 
-    fn hide(&mut self, topic: String, why: &str) {
+    fn add_hidden_topic(&mut self, topic: String, why: &str) {
         if self.snapshot.hidden.insert(topic.clone()) {
-            self.gap(Some(topic), why);
+            self.add_gap(Some(topic), why);
         }
     }
 
-    fn position(&self, topic: &str) -> Option<usize> {
+    fn topic_index(&self, topic: &str) -> Option<usize> {
         self.snapshot.topics.binary_search_by(|known| known.name.as_str().cmp(topic)).ok()
     }
 
-    fn reassignments(&mut self) {
+    fn read_reassignments(&mut self) {
         let all = match self.admin.describe_reassignments() {
             Ok(all) => all,
             Err(AdminError::Unsupported { .. }) => return,
             Err(error) => {
                 self.has_controller_failed = error.is_retriable();
-                return self.gap(None, &unread("the reassignments", "Describe", &error));
+                return self.add_gap(None, &why_unread("the reassignments", "Describe", &error));
             }
         };
         for moving in all {
-            let Some(at) = self.position(&moving.topic) else { continue };
+            let Some(at) = self.topic_index(&moving.topic) else { continue };
             let mut partitions = self.snapshot.topics[at].partitions.iter_mut();
             if let Some(partition) = partitions.find(|known| known.number == moving.partition) {
                 (partition.adding, partition.removing) = (moving.adding, moving.removing);
@@ -155,7 +160,7 @@ impl Reader {
         }
     }
 
-    fn brokers(&mut self) {
+    fn read_brokers(&mut self) {
         // This adds only fenced brokers without replicas, which endanger nothing.
         for registered in self.admin.registered_brokers().unwrap_or_default() {
             self.snapshot.brokers.entry(registered.id).or_default();
@@ -167,14 +172,14 @@ impl Reader {
                 }
                 Err(error) => {
                     let text =
-                        unread("the defaults that topics inherit", "DescribeConfigs", &error);
-                    self.gap(Some(format!("broker {id}")), &text);
+                        why_unread("the defaults that topics inherit", "DescribeConfigs", &error);
+                    self.add_gap(Some(format!("broker {id}")), &text);
                 }
             }
         }
     }
 
-    fn quorum(&mut self) {
+    fn read_quorum(&mut self) {
         if matches!(self.admin.has_zookeeper(), Ok(true)) {
             self.snapshot.quorum = Quorum::ZooKeeper;
             return;
@@ -194,14 +199,17 @@ impl Reader {
                 let voters = state.voters.iter().map(|id| (*id, is_up(*id))).collect();
                 self.snapshot.quorum = Quorum::Kraft(voters);
             }
-            Err(error) => self.gap(None, &unread("the controller quorum", "Describe", &error)),
+            Err(error) => {
+                self.add_gap(None, &why_unread("the controller quorum", "Describe", &error))
+            }
         }
     }
 
-    /// One failure may be that of a broker, or of one kind of request. The quorum is unreachable
-    /// only if this request fails too, at each broker that then responds to another one.
+    /// Asks one broker after the other to describe the quorum, as the earlier failure may be that
+    /// of one broker, or of one kind of request. Records the quorum as unreachable if the request
+    /// fails at brokers that do respond to a request for metadata.
     fn quorum_through_each_broker(&mut self) -> Result<QuorumState, AdminError> {
-        let (mut failed, mut last) = (Vec::new(), None);
+        let (mut failed, mut last_error) = (Vec::new(), None);
         for (id, address) in &self.listed {
             let mut admin = Admin::new(address, FORWARDER_TIMEOUT);
             let error = match admin.quorum() {
@@ -210,42 +218,43 @@ impl Reader {
             };
             if admin.cluster(Some(&[])).is_ok() {
                 failed.push(*id);
-                last = Some(error);
+                last_error = Some(error);
             }
             if failed.len() == FORWARDERS_MAX {
                 break;
             }
         }
-        let Some(error) = last else { return self.admin.quorum() };
+        let Some(error) = last_error else { return self.admin.quorum() };
         self.snapshot.quorum = Quorum::Unreachable(failed);
         Err(error)
     }
 
-    fn features(&mut self) {
+    fn read_features(&mut self) {
         match self.admin.feature_level(ELR) {
             Ok(level) => self.snapshot.has_elr = level.map(|level| level > 0),
-            Err(error) => self.unread_features(None, &error),
+            Err(error) => self.add_feature_gap(None, &error),
         }
         for id in Vec::from_iter(self.snapshot.live_brokers()) {
             match self.admin.highest_level(id, "metadata.version") {
                 Ok(level) => self.snapshot.brokers.entry(id).or_default().metadata_level = level,
-                Err(error) => self.unread_features(Some(format!("broker {id}")), &error),
+                Err(error) => self.add_feature_gap(Some(format!("broker {id}")), &error),
             }
         }
-        // The limit, this request and its setting are all part of KIP-966, and the limit is oldest.
+        // KIP-966 limits min.insync.replicas to the replication factor. It later also added
+        // DescribeTopicPartitions and this setting, so a broker with either has the limit.
         let mut brokers = self.snapshot.brokers.values();
         self.snapshot.caps_min_isr = brokers
             .any(|broker| broker.setting("max.request.partition.size.limit").is_some())
             || self.admin.require(Api::DESCRIBE_TOPIC_PARTITIONS).is_ok();
     }
 
-    fn unread_features(&mut self, name: Option<String>, error: &AdminError) {
+    fn add_feature_gap(&mut self, name: Option<String>, error: &AdminError) {
         self.snapshot.has_unread_features = true;
-        self.gap(name, &unread("the features", "Describe", error));
+        self.add_gap(name, &why_unread("the features", "Describe", error));
     }
 
-    fn topic_settings(&mut self) {
-        let why = |error: &AdminError| unread("the settings", "DescribeConfigs", error);
+    fn read_topic_settings(&mut self) {
+        let why = |error: &AdminError| why_unread("the settings", "DescribeConfigs", error);
         let mut topics = std::mem::take(&mut self.snapshot.topics);
         for chunk in topics.chunks_mut(TOPICS_PER_REQUEST) {
             let names: Vec<&str> = chunk.iter().map(|topic| topic.name.as_str()).collect();
@@ -263,16 +272,18 @@ impl Reader {
                          Kafka, set `durability` in a cluster file"
                     ),
                 };
-                self.gap(Some(topic.name.clone()), &text);
+                self.add_gap(Some(topic.name.clone()), &text);
             }
         }
         self.snapshot.topics = topics;
     }
 
-    /// The metadata silently omits the topics that the account may not describe.
-    fn hidden_topics(&mut self) {
+    /// Records the topics that are on the brokers' disks, but not in the metadata: that silently
+    /// omits the topics that the account may not describe.
+    fn find_hidden_topics(&mut self) {
         let mut brokers = self.snapshot.brokers.values().filter(|broker| broker.is_up);
-        if brokers.all(|broker| broker.setting("authorizer.class.name") == Some("")) {
+        let has_no_acls = brokers.all(|broker| broker.setting("authorizer.class.name") == Some(""));
+        if has_no_acls {
             return;
         }
         let mut stored = BTreeSet::new();
@@ -280,16 +291,16 @@ impl Reader {
             match self.admin.topics_stored_on(id) {
                 Ok(topics) => stored.extend(topics),
                 Err(error) => {
-                    let text = unread("whether ACLs hide topics", "Describe", &error);
-                    self.gap(Some(format!("broker {id}")), &text);
+                    let text = why_unread("whether ACLs hide topics", "Describe", &error);
+                    self.add_gap(Some(format!("broker {id}")), &text);
                 }
             }
         }
-        stored.retain(|name| name != "__cluster_metadata" && self.position(name).is_none());
+        stored.retain(|name| name != "__cluster_metadata" && self.topic_index(name).is_none());
         for name in stored {
             let why = "on the brokers' disks, but not in the metadata that the account gets; grant \
                        it Describe and DescribeConfigs on the topics";
-            self.hide(name, why);
+            self.add_hidden_topic(name, why);
         }
     }
 }
@@ -306,8 +317,9 @@ fn without_secrets(settings: BTreeMap<String, BrokerSetting>) -> Settings {
     public.filter_map(|(name, setting)| Some((name, setting.value?))).collect()
 }
 
-/// `right`: the operation that an ACL has to allow.
-fn unread(what: &str, right: &str, error: &AdminError) -> String {
+/// The text of the gap that a failed request leaves. `right`: the operation that an ACL has to
+/// allow for it.
+fn why_unread(what: &str, right: &str, error: &AdminError) -> String {
     if error.has_code("TOPIC_AUTHORIZATION_FAILED") {
         format!("the account may not read {what}; grant it {right} on the topics")
     } else if error.has_code("CLUSTER_AUTHORIZATION_FAILED") {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 macro_rules! rules {
     ($($rule:ident $name:literal $severity:ident $risk:literal;)+) => {
-        /// Worst first.
+        /// The rules of the audit, worst first.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum Rule { $($rule),+ }
 
@@ -30,6 +30,7 @@ macro_rules! rules {
     };
 }
 
+// Each entry has the variant, the rule's name, its severity, and the risk in words.
 rules! {
     NoActiveController "no-active-controller" Failing
         "No leader is elected and no ISR shrinks, so each in-sync replica that fails stops writes.";
@@ -87,7 +88,7 @@ rules! {
         "The cluster's behaviour depends on which broker is the leader or the controller.";
 }
 
-/// The twin of a risk that is a present state.
+/// The value of [`Risk::twin`] for a risk that is a present state of the cluster: it has no twin.
 pub(crate) const OBSERVED: Result<Twin, &str> =
     Err("it was observed on the cluster, and predicts no particular failure");
 
@@ -95,10 +96,11 @@ pub(crate) const OBSERVED: Result<Twin, &str> =
 pub(crate) struct Risk<'a> {
     pub rule: Rule,
     pub cause: String,
-    /// By their names: topics with their affected partitions, or nodes, settings or files.
+    /// What has the risk, by name: topics with their affected partitions; or nodes, settings or
+    /// files, which have no partitions.
     pub subjects: BTreeMap<String, Vec<&'a Partition>>,
     pub remedy: Remedy,
-    /// An error: why there is none.
+    /// The twin that can prove the risk, or why there is none.
     pub twin: Result<Twin, &'static str>,
 }
 
@@ -108,11 +110,11 @@ pub(crate) enum Remedy {
     Relayout { from: Layout, to: Layout },
     /// One of Kafka's tools, and its arguments without those of the connection.
     Tool(&'static str, String),
-    /// No tool can do it.
+    /// An instruction for the user, where no tool can make the fix.
     Manual(String),
 }
 
-/// Subjects that are not existing topics.
+/// The [`Risk::subjects`] with these names, for subjects that are not existing topics.
 pub(crate) fn named<'a>(
     names: impl IntoIterator<Item = impl ToString>,
 ) -> BTreeMap<String, Vec<&'a Partition>> {

@@ -17,7 +17,7 @@ pub(crate) fn all<'a>(snapshot: &'a Snapshot, application: &Application) -> Vec<
     risks.extend(nodes::risks(snapshot));
     risks.extend(clients::risks(application, snapshot.model));
     if snapshot.has_combined_nodes() {
-        for twin in risks.iter_mut().flat_map(|risk| &mut risk.twin) {
+        for twin in risks.iter_mut().filter_map(|risk| risk.twin.as_mut().ok()) {
             twin.combine_roles(snapshot.brokers.len());
         }
     }

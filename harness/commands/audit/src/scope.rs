@@ -6,7 +6,7 @@ use reports::audit::Named;
 use reports::formatting::counted;
 use targets::application::Translation;
 
-/// `6 brokers in 3 racks · 3 voters`
+/// Describes the nodes: `6 brokers in 3 racks · 3 voters`.
 pub(crate) fn nodes(snapshot: &Snapshot) -> String {
     let brokers = counted(snapshot.brokers.len() as u64, "broker", "brokers");
     let racks = match snapshot.rack_count() {
@@ -57,8 +57,8 @@ fn producer_assumption(application: &Application) -> String {
                 supply their settings with --producer-config."
             .into();
     };
-    let (acks, defaults) = (producer.acks.as_str(), defaults(&producer.translation));
-    format!("All producers use {file} (acks={acks}), and handle failed sends.{defaults}")
+    let (acks, notes) = (producer.acks.as_str(), translation_notes(&producer.translation));
+    format!("All producers use {file} (acks={acks}), and handle failed sends.{notes}")
 }
 
 fn consumer_assumption(application: &Application) -> String {
@@ -70,14 +70,16 @@ fn consumer_assumption(application: &Application) -> String {
         true => "process each record before its offset is committed automatically",
         false => "commit after processing",
     };
-    let is_exposed =
+    let may_read_aborted =
         application.producer.is_none() && consumer.isolation == Isolation::ReadUncommitted;
-    let transactions = if is_exposed { " No producer uses transactions." } else { "" };
-    let defaults = defaults(&consumer.translation);
-    format!("All consumers use {file}, and {commits}.{transactions}{defaults}")
+    let transactions = if may_read_aborted { " No producer uses transactions." } else { "" };
+    let notes = translation_notes(&consumer.translation);
+    format!("All consumers use {file}, and {commits}.{transactions}{notes}")
 }
 
-fn defaults(translation: &Translation) -> String {
+/// Sentences about a client's file: which of its library's defaults were assumed, and which of its
+/// properties were not audited. Each begins with a space.
+fn translation_notes(translation: &Translation) -> String {
     let assumed: Vec<String> = translation.assumed.iter().map(ToString::to_string).collect();
     let unused = translation.unused.iter().filter(|property| property.may_matter);
     let unused = Vec::from_iter(unused.map(|property| property.name.clone()));
@@ -110,7 +112,8 @@ fn quorum_assumption(snapshot: &Snapshot) -> Option<String> {
         true => "",
         false => ", and are in different racks",
     };
-    voters.keys().any(|id| !snapshot.brokers.contains_key(id)).then(|| {
+    let has_dedicated_controllers = voters.keys().any(|id| !snapshot.brokers.contains_key(id));
+    has_dedicated_controllers.then(|| {
         format!(
             "The dedicated controllers have the brokers' {UNCLEAN} and \
              default.replication.factor{racks}. Theirs apply, but brokers do not report them."

@@ -16,13 +16,13 @@ pub(crate) type Settings = BTreeMap<String, String>;
 /// The nodes, topics and settings of a cluster, and which of them could not be read.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
-    /// Its id, or its addresses if it has none.
+    /// The cluster's id, or its addresses if it has none.
     pub cluster: String,
     pub(crate) wall_ms: i64,
     pub(crate) model: DurabilityModel,
-    /// Those that are registered, or have replicas.
+    /// The brokers that are registered, or have replicas.
     pub(crate) brokers: BTreeMap<i32, Broker>,
-    /// Of the nodes whose rack is known.
+    /// The rack of each node for which it is known.
     pub(crate) racks: BTreeMap<i32, String>,
     pub(crate) quorum: Quorum,
     /// Whether eligible leader replicas (KIP-966) are on; `None`: the software has no such feature.
@@ -72,11 +72,13 @@ pub(crate) struct Topic {
 pub(crate) struct Partition {
     pub number: u32,
     pub has_leader: bool,
-    /// During a reassignment, the former and the new ones.
+    /// During a reassignment, this has both the former and the new replicas.
     pub replicas: Vec<i32>,
-    /// Without brokers that are down: an ISR may keep its last member.
+    /// The ISR without brokers that are down: Kafka may keep its last member although that is down.
     pub in_sync: Vec<i32>,
+    /// The replicas that a reassignment adds.
     pub adding: Vec<i32>,
+    /// The replicas that a reassignment removes.
     pub removing: Vec<i32>,
 }
 

@@ -12,10 +12,11 @@ use targets::external::like;
 
 /// Java's default of `batch.size`. It must be set, because librdkafka's is 60 times as much.
 const JAVA_BATCH_BYTES: &str = "16384";
-/// KIP-1030
+/// The note for a Java producer without `linger.ms`, whose default KIP-1030 has changed.
 const UNSET_LINGER: &str = "producer: the file has no linger.ms, so the run keeps its own; the \
     Java client's default is 0 before 4.0, and 5 since";
 
+/// The settings of the user's application, as read for one client library.
 #[derive(Default)]
 pub(crate) struct Reading {
     pub present: Present,
@@ -25,6 +26,7 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
+    /// Reads the settings for the plan's client, and into `by_client` for those of its matrix.
     pub fn for_plan(plan: &Plan) -> Result<Reading> {
         let describe = |name: &String| {
             let refused = |why| Refused::could_not_run(format!("--like {name}: {why}"));
@@ -32,11 +34,15 @@ impl Reading {
         };
         let mut reading = Reading::from_files(plan, &plan.workload.client)?;
         let topic = plan.application.sources.topic.as_ref().map(describe).transpose()?;
-        topic.iter().for_each(|topic| reading.add_topic(topic.clone()));
+        if let Some(topic) = &topic {
+            reading.add_topic(topic.clone());
+        }
         for client in plan.clients().iter().filter(|client| **client != plan.workload.client) {
             let mut other = Reading::from_files(plan, client)?;
             reading.notes.extend(other.notes.iter().map(|note| format!("with {client}, {note}")));
-            topic.iter().for_each(|topic| other.add_topic(topic.clone()));
+            if let Some(topic) = &topic {
+                other.add_topic(topic.clone());
+            }
             reading.present.by_client.insert(client.to_string(), other.present);
         }
         Ok(reading)
@@ -133,7 +139,8 @@ impl Reading {
             Some(PresentConsumer { auto_commit, isolation, group_protocol, native, properties });
     }
 
-    /// `role`: `producer` or `consumer`.
+    /// Notes what the translation of a file has assumed and left out. `role` is `producer` or
+    /// `consumer`.
     fn add_translation(&mut self, role: &str, translation: &Translation) {
         let Translation { library, assumed, unused, aliases, .. } = translation;
         self.present.user_names.extend(aliases.clone());
@@ -179,7 +186,7 @@ fn library_mismatch(library: &Library, client: &Client) -> Option<String> {
     Some(format!("{name}: the run's clients are {client}; use --client {option}"))
 }
 
-/// `None`: there is no item.
+/// The items, separated by commas. `None`: there is no item.
 fn listed(items: impl Iterator<Item = impl ToString>) -> Option<String> {
     items.map(|item| item.to_string()).reduce(|list, item| format!("{list}, {item}"))
 }

@@ -1,5 +1,5 @@
 //! One audit of a running cluster, from the user's files to its directory in the store, with the
-//! `proof` of its findings by runs on local twins.
+//! `proof` of its findings by runs on twins: local clusters with the audited settings.
 
 mod proof;
 
@@ -49,6 +49,7 @@ impl Files<'_> {
     }
 }
 
+/// Reads the file of an option, if it is given. Returns its path and its content.
 fn read<T>(
     option: &str,
     path: Option<&str>,
@@ -111,7 +112,7 @@ impl Stored {
             })?;
         }
         let directory = store.create_run(DIRECTORY, 0, wall_ms())?;
-        // Kafka's tools cannot read [target.client].
+        // Kafka's tools cannot read [target.client], so their commands name a file in its place.
         let placeholder = (!target.client.is_empty()).then(|| "client.properties".to_string());
         let commands = Commands {
             bootstrap: target.bootstrap.join(","),

@@ -1,5 +1,5 @@
 //! Runs a comparison: the cost of each setting without faults, then the trials of each column
-//! (decision 43).
+//! (decision 43). Its table has a row for each setting, and a column for each recipe of faults.
 //!
 //! Guarantees: the page is saved after every run, and says why each missing result is missing. A
 //! column that cannot run does not keep the others from running. On an external cluster, no fault
@@ -60,6 +60,7 @@ pub fn planned(layout: &Layout, info: RunInfo, trials: u32) -> Comparison {
     comparison
 }
 
+/// Sets the reason why the group's results are missing. `None`: they are complete.
 fn set_missing(comparison: &mut Comparison, group: &Group, why: Option<String>) {
     for row in &group.rows {
         let setting = &mut comparison.settings[*row];
@@ -86,7 +87,7 @@ pub struct Runs<'a> {
     /// The plan's source text.
     pub text: &'a str,
     pub directory: &'a RunDir,
-    /// Gets the runs.
+    /// The store in which the runs are created.
     pub store: &'a Store,
     pub assumptions: Option<Assumptions>,
     pub progress: ProgressMode,
@@ -98,7 +99,7 @@ struct Results {
     comparison: Comparison,
     exit: Exit,
     /// Why no further run may begin.
-    danger: Option<String>,
+    why_stopped: Option<String>,
 }
 
 impl Runs<'_> {
@@ -107,13 +108,13 @@ impl Runs<'_> {
     /// # Errors
     /// The comparison cannot be saved. A run that fails only leaves its results missing.
     pub fn execute(&self, comparison: Comparison) -> Result<(Comparison, Exit)> {
-        let mut results = Results { comparison, exit: Exit::Held, danger: None };
+        let mut results = Results { comparison, exit: Exit::Held, why_stopped: None };
         self.save(&mut results.comparison)?;
         // Each connection through a proxy has two sockets in this process.
         inject::machine::open_files::raise_limit();
         for group in self.layout.groups.iter().filter(|group| group.column.is_none()) {
             if let Err(error) = self.measure_cost(group, &mut results) {
-                self.fail(group, &error, &mut results);
+                self.record_error(group, &error, &mut results);
             }
             self.save(&mut results.comparison)?;
         }
@@ -126,12 +127,12 @@ impl Runs<'_> {
         Ok((results.comparison, results.exit))
     }
 
-    fn fail(&self, group: &Group, error: &anyhow::Error, results: &mut Results) {
+    fn record_error(&self, group: &Group, error: &anyhow::Error, results: &mut Results) {
         self.announce(group, &format!("{error:#}"));
         set_missing(&mut results.comparison, group, Some(format!("{error:#}")));
         results.exit = results.exit.worst(if self.interrupt.is_set() {
             self.interrupt.exit()
-        } else if results.danger.is_some() {
+        } else if results.why_stopped.is_some() {
             Exit::Unknown
         } else {
             Exit::for_error(error)
@@ -164,6 +165,7 @@ impl Runs<'_> {
             self.announce(group, &title);
             runner::run_paired(request, &group.plans[1..])
         };
+        // The result of each group, and how busy the processors were if it ran beside others.
         let runs = match groups {
             // Only this thread may enter namespaces.
             [group] => vec![(run(group, self.progress), None)],
@@ -177,26 +179,27 @@ impl Runs<'_> {
         };
         let mut remaining = Vec::new();
         for (group, (run, busy_share)) in groups.iter().copied().zip(runs) {
-            let all = match run {
-                Ok(all) => all,
+            let variants = match run {
+                Ok(variants) => variants,
                 Err(error) => {
-                    self.fail(group, &error, results);
+                    self.record_error(group, &error, results);
                     continue;
                 }
             };
-            results.comparison.was_overloaded |= busy_share > Some(BUSY_SHARE_MAX);
+            results.comparison.was_overloaded |=
+                busy_share.is_some_and(|share| share > BUSY_SHARE_MAX);
             let column = group.column.expect("it has faults");
-            for (row, finished) in group.rows.iter().zip(&all) {
+            for (row, finished) in group.rows.iter().zip(&variants) {
                 let cell = &mut results.comparison.settings[*row].cells[column];
                 cell.trials.push(trial::from_run(finished, self.directory.path()));
                 results.add(finished);
             }
-            if results.danger.is_none() {
-                results.danger = all[0].stop.clone().map(runner::Stop::into_message);
+            if results.why_stopped.is_none() {
+                results.why_stopped = variants[0].stop.clone().map(runner::Stop::into_message);
             }
             if trial + 1 == trials {
                 set_missing(&mut results.comparison, group, None);
-            } else if let Some(why) = &all[0].record.interrupted {
+            } else if let Some(why) = &variants[0].record.interrupted {
                 let why = format!("no trial followed trial {}: {why}", trial + 1);
                 set_missing(&mut results.comparison, group, Some(why));
             } else {
@@ -206,7 +209,7 @@ impl Runs<'_> {
         Ok(remaining)
     }
 
-    /// The next run, if one may begin.
+    /// The request for a trial of the group. Fails if no further run may begin.
     fn request<'a>(
         &'a self,
         group: &'a Group,
@@ -216,7 +219,7 @@ impl Runs<'_> {
         if self.interrupt.is_set() {
             bail!("interrupted by {}", self.interrupt.signal());
         }
-        if let Some(why) = &results.danger {
+        if let Some(why) = &results.why_stopped {
             bail!("no further fault was injected after an earlier run: {why}");
         }
         let (plan, info) = (&group.plans[0], &results.comparison.info);
@@ -263,6 +266,7 @@ impl Results {
         let is_only_target = is_first || info.target == record.target;
         info.target =
             if is_only_target { record.target.clone() } else { "several clusters".into() };
+        // The version of the client lists those of all runs so far.
         let earlier = info.versions.remove(CLIENT).filter(|_| !is_first);
         let lists = earlier.iter().chain(record.versions.get(CLIENT));
         let clients = BTreeSet::from_iter(lists.flat_map(|list| list.split(", ")));

@@ -38,14 +38,16 @@ use store::Store;
 pub(crate) const DIRECTORY: &str = "explore";
 /// After so many rounds in a row that could not run, the drawn settings are not the reason.
 const ERRORS_MAX: usize = 3;
+/// The time left for a round that no budget shortens.
+const UNLIMITED_MS: u64 = u64::MAX;
 
 /// The time budget and the seed of an exploration, and where it stores its results.
 pub struct Options<'a> {
     pub budget: Duration,
     pub seed: u64,
-    /// Has the corpus and the undo records.
+    /// The store with the corpus and the undo records.
     pub store: &'a Store,
-    /// Gets the directory of the exploration.
+    /// The store in which the directory of the exploration is created.
     pub results: &'a Store,
     pub progress: ProgressMode,
     /// Shows the progress of each round as that of a run.
@@ -58,7 +60,7 @@ pub struct Options<'a> {
 /// # Errors
 /// No valid round can be drawn, or an external cluster cannot be surveyed.
 pub fn preview(target: &Target, seed: u64) -> Result<String> {
-    let round = Planner::new(target, seed).drawn(u64::MAX)?;
+    let round = Planner::new(target, seed).draw_round(UNLIMITED_MS)?;
     let mut text = round.plan.to_toml();
     for what in target.not_checked() {
         text += &format!("# not checked: {what}\n");
@@ -77,7 +79,7 @@ pub fn preview(target: &Target, seed: u64) -> Result<String> {
 /// No round was begun. A later error makes the exploration incomplete instead.
 pub fn run(target: &Target, options: &Options<'_>) -> Result<(Exploration, Exit)> {
     // Invalid usage is reported before anything is created.
-    Planner::new(target, options.seed).drawn(u64::MAX)?;
+    Planner::new(target, options.seed).draw_round(UNLIMITED_MS)?;
     running_time::start().context("the operating system refused a thread")?;
     let corpus = Corpus::open(options.store, &target.name, target.subject)?;
     let (clock, budget_ms) = (Clock::start(), options.budget.as_millis() as u64);
@@ -121,12 +123,12 @@ struct Rounds<'a> {
     cluster: ReusedCluster,
     corpus: Corpus,
     journal: Journal,
-    /// The last rounds in a row that could not run.
+    /// How many rounds in a row could not run.
     errors: usize,
 }
 
 impl Rounds<'_> {
-    /// Returns why the budget was not used.
+    /// Runs rounds until `end_ms`. Returns the reason if they had to stop before that.
     fn run_until(&mut self, end_ms: u64) -> Result<Option<String>> {
         let (name, seed) = (&self.target.name, self.options.seed);
         self.progress.event(&format!("exploring {name}, seed {seed}; {}", self.corpus.summary()));
@@ -147,7 +149,7 @@ impl Rounds<'_> {
         }
     }
 
-    /// Returns why no further round may follow.
+    /// Runs one round, and records it. Returns the reason if no further round may follow.
     fn run_one(&mut self, planned: &PlannedRound) -> Result<Option<String>> {
         let (number, began_ms) = (self.journal.next_number(), self.clock.ms());
         let mut round = Round {
@@ -156,12 +158,9 @@ impl Rounds<'_> {
             is_cluster_reused: self.cluster.serves(&planned.plan),
             ..Round::unknown(String::new())
         };
-        let entry = round.entry.as_ref().map(|name| format!("; begins with {name}"));
-        self.progress.event(&format!(
-            "round {number}  {}{}",
-            round.settings,
-            entry.unwrap_or_default()
-        ));
+        let entry =
+            round.entry.as_ref().map_or(String::new(), |name| format!("; begins with {name}"));
+        self.progress.event(&format!("round {number}  {}{entry}", round.settings));
         let result = self.cluster.run(Request {
             plan: &planned.plan,
             text: &planned.text,
@@ -181,7 +180,7 @@ impl Rounds<'_> {
         }
         let finished = match result {
             Ok(finished) => finished,
-            Err(error) => return self.after_error(round, error).map(|()| None),
+            Err(error) => return self.record_error(round, error).map(|()| None),
         };
         self.errors = 0;
         round.is_interrupted =
@@ -201,7 +200,8 @@ impl Rounds<'_> {
         Ok(reason_to_stop(finished.stop, self.options.interrupt.is_set()))
     }
 
-    fn after_error(&mut self, mut round: Round, error: anyhow::Error) -> Result<()> {
+    /// Records a round that could not run. Returns the error if no further round may follow.
+    fn record_error(&mut self, mut round: Round, error: anyhow::Error) -> Result<()> {
         let (interrupt, is_refused) = (self.options.interrupt, error.is::<console::Refused>());
         // After a signal the search is incomplete anyway. The end of the budget explains only that
         // a round did not start.
@@ -210,7 +210,8 @@ impl Rounds<'_> {
         }
         self.errors += 1;
         round.because = format!("it could not run: {error:#}");
-        // Any other error may have come after the faults, and may hide a broken promise.
+        // Only an external cluster's refusal is harmless. Any other error may have come after the
+        // faults, and may hide a broken promise.
         round.is_suspect = !(self.target.is_external() && is_refused);
         let line = format!("round {}  {}", self.journal.next_number(), round.because);
         self.journal.add(round);
@@ -222,7 +223,8 @@ impl Rounds<'_> {
     }
 }
 
-/// The end of the budget explains a round's early end, but not a quarantine.
+/// Why no round may follow one that ended with `stop`. The end of the budget explains a round's
+/// early end, but not a quarantine.
 fn reason_to_stop(stop: Option<Stop>, is_budget_over: bool) -> Option<String> {
     match stop? {
         Stop::EarlyEnd(_) if is_budget_over => None,

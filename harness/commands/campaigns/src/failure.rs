@@ -87,12 +87,14 @@ fn cluster_failures(facts: &Facts, run: &RunDir) -> Vec<Failure> {
     let mut violations = reports::violations(facts);
     let unrecovered = unrecovered(facts, &record, &evidence);
     if !unrecovered.is_empty() {
+        // They replace the violation of liveness that names no check.
         violations.retain(|violation| violation.promise != LIVENESS || violation.check.is_some());
     }
     violations.extend(unrecovered);
     distinct(&violations, &evidence)
 }
 
+/// One failure for each signature, from the first violation that has it.
 fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
     let mut all: Vec<Failure> = Vec::new();
     for violation in violations {
@@ -120,7 +122,11 @@ fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
 }
 
 /// The nodes and partitions for which liveness is broken. They are no findings of the checker.
-fn unrecovered<'a>(facts: &'a Facts, record: &'a RunRecord, seen: &Evidence) -> Vec<Violation<'a>> {
+fn unrecovered<'a>(
+    facts: &'a Facts,
+    record: &'a RunRecord,
+    evidence: &Evidence,
+) -> Vec<Violation<'a>> {
     let mut broken =
         facts.verdict.promises.iter().filter(|promise| promise.verdict == VerdictKind::Broken);
     if !broken.any(|promise| promise.name == LIVENESS) {
@@ -136,7 +142,7 @@ fn unrecovered<'a>(facts: &'a Facts, record: &'a RunRecord, seen: &Evidence) -> 
             Some(line) => format!("{}. Its log: {line}", node.because),
             None => format!("{}.", node.because),
         },
-        at_ms: seen
+        at_ms: evidence
             .faults
             .iter()
             .find(|fault| Some(fault.id) == node.fault)
@@ -146,15 +152,15 @@ fn unrecovered<'a>(facts: &'a Facts, record: &'a RunRecord, seen: &Evidence) -> 
     let check = Kind::NeverRecovered.as_str();
     let logs = unrecovered.logs.iter().map(|log| {
         let partition = log.partition.as_ref().map(|(topic, number)| (topic.as_str(), *number));
-        let states = partition.map(|partition| seen.states(partition)).unwrap_or_default();
-        let incomplete =
+        let states = partition.map(|partition| evidence.states(partition)).unwrap_or_default();
+        let states_since_isr_shrank =
             states.iter().rev().take_while(|state| state.isr.len() < state.replicas.len());
         Violation {
             promise: LIVENESS,
             check: Some(check),
             cause: log.leader.map(|id| if id < 0 { "no leader" } else { "shrunk ISR" }),
             summary: format!("{}.", log.because),
-            at_ms: incomplete.map(|state| state.at_ms).min(),
+            at_ms: states_since_isr_shrank.map(|state| state.at_ms).min(),
             partition,
             ..Violation::default()
         }

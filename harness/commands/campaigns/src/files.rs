@@ -8,8 +8,8 @@ use std::path::Path;
 const KEPT_FILES: [&str; 5] =
     ["report.html", "summary.md", "verdict.json", "plan.toml", explorer::STEPS_FILE];
 
-/// The name of a cell as that of a plan, which names the directory of its runs. A cell may contain
-/// the command of a driver, which can be long and can have secrets.
+/// Turns the name of a matrix cell into a name for its plan, and so for the directory of its runs.
+/// A cell may contain the command of a driver, which can be long and can have secrets.
 pub fn directory_name(cell: &str) -> String {
     const NAME_BYTES_MAX: usize = 200;
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-.=".contains(letter);
@@ -18,8 +18,10 @@ pub fn directory_name(cell: &str) -> String {
     name
 }
 
+/// Removes everything but the `KEPT_FILES` from the directory of a run, and of its cluster B.
 pub fn keep_only_reports(run: &Path) {
-    for entry in fs::read_dir(run).into_iter().flatten().flatten() {
+    let Ok(entries) = fs::read_dir(run) else { return };
+    for entry in entries.flatten() {
         let is_dir = entry.file_type().is_ok_and(|kind| kind.is_dir());
         if is_dir && entry.file_name() == store::CLUSTER_B {
             keep_only_reports(&entry.path());

@@ -30,19 +30,21 @@ const MIRROR_OVERHEAD_MS: u64 = 120_000;
 pub struct Candidate {
     /// `PLAN` or `PLAN SETTING=VALUE…`
     pub cell: String,
-    /// The same as arguments of `highwater run`.
+    /// The arguments with which `highwater run` runs this cell.
     pub arguments: String,
     pub plan: Plan,
+    /// The plan's source text.
     pub text: String,
-    /// How long it took last time, or should take.
+    /// How long it took last time, but at least half of `planned_ms`. If it is new, `planned_ms`.
     pub expected_ms: u64,
-    /// How long it should take.
+    /// How long it should take according to its plan.
     planned_ms: u64,
-    /// Only cells with an open broken promise run earlier than this says.
+    /// Its place in the order of the night. Cells with an open broken promise precede all others.
     turn: Turn,
 }
 
-/// Cells run in this order, each kind by the start of the night of their last run.
+/// Cells run in the order of these variants. Within one, the cell whose last run is oldest comes
+/// first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Turn {
     New,
@@ -51,12 +53,14 @@ enum Turn {
 }
 
 impl Candidate {
-    /// Without this, the summary of a night that harms only clients reads like that of any other.
+    /// The caveat for a plan that harms only clients. Without it, the summary of such a night would
+    /// read like that of any other.
     pub(crate) fn caveat(&self) -> Option<String> {
         let has_drill = self.plan.mirror.as_ref().is_some_and(|mirror| mirror.drill.is_some());
-        let kills_a = has_drill && self.plan.target.kind != plan::TargetKind::External;
+        let drill_kills_nodes = has_drill && self.plan.target.kind != plan::TargetKind::External;
         let mut faults = self.plan.sites().flat_map(Plan::faults);
-        let spares_nodes = !kills_a && faults.all(|fault| fault.resource() == Resource::Clients);
+        let spares_nodes =
+            !drill_kills_nodes && faults.all(|fault| fault.resource() == Resource::Clients);
         spares_nodes.then(|| format!("not checked by {}: failures of brokers", self.plan.name))
     }
 
@@ -69,7 +73,7 @@ impl Candidate {
 }
 
 /// All cells of these plans in the order in which they should run, and the plans that cannot run.
-/// An error: the usage is invalid.
+/// Fails only if the usage is invalid.
 pub(crate) fn candidates(
     names: &[String],
     overrides: &[Override],
@@ -113,16 +117,21 @@ pub(crate) fn candidates(
             all.push(candidate(cell_name, arguments, cell.plan, text.clone(), nights));
         }
     }
-    let mut names: Vec<&str> = all.iter().map(|candidate| candidate.cell.as_str()).collect();
+    require_distinct_names(&all)?;
+    let open = nights.open_findings();
+    let is_broken = |cell: &str| open.iter().any(|open| open.cell == cell && open.is_broken());
+    all.sort_by_key(|candidate| (!is_broken(&candidate.cell), candidate.turn));
+    Ok((all, not_run))
+}
+
+fn require_distinct_names(candidates: &[Candidate]) -> Result<()> {
+    let mut names: Vec<&str> = candidates.iter().map(|candidate| candidate.cell.as_str()).collect();
     names.sort_unstable();
     if let Some(twice) = names.windows(2).find(|pair| pair[0] == pair[1]) {
         let why = format!("two plans are called `{}`; give them different names", twice[0]);
         return Err(Refused::usage(why).into());
     }
-    let open = nights.open_findings();
-    let is_broken = |cell: &str| open.iter().any(|open| open.cell == cell && open.is_broken());
-    all.sort_by_key(|candidate| (!is_broken(&candidate.cell), candidate.turn));
-    Ok((all, not_run))
+    Ok(())
 }
 
 fn is_usage(error: &anyhow::Error) -> bool {
@@ -215,8 +224,8 @@ fn checks(facts: &Facts) -> Vec<Check> {
     facts.verdict.checks.iter().cloned().chain(on_b).chain(others).collect()
 }
 
-/// The anomalies that Kafka does not allow, and broken promises without any, such as that of nodes
-/// that return.
+/// A finding for each check with anomalies that Kafka does not allow, and for each broken promise
+/// that has no such check, such as the promise that nodes return.
 fn findings(cell: &str, checks: &[Check], promises: &[Promise]) -> Vec<NightFinding> {
     let broken = || promises.iter().filter(|promise| promise.verdict == VerdictKind::Broken);
     let found = || checks.iter().filter(|check| check.has_anomalies());

@@ -77,8 +77,9 @@ pub fn load_to_watch(overrides: &[Override]) -> Result<LoadedPlan> {
         return Err(Refused::usage(why).into());
     }
     let size = Survey::take(&plan)?.size();
+    let largest_rack = size.racks.iter().map(Vec::len).max().unwrap_or(0);
     // Kafka gives each rack the same number of leaders, whatever its size.
-    let by_racks = size.racks.len() * size.racks.iter().map(Vec::len).max().unwrap_or(0);
+    let by_racks = size.racks.len() * largest_rack;
     let partitions = size.brokers.max(by_racks as u32);
     let rate = (partitions * WATCH_SENDS_PER_S).max(100);
     let mut all = vec![Override::new("workload.rate", format!("up to {rate}/s"))];
@@ -160,6 +161,7 @@ fn read_and_check(name: &str, overrides: &[Override]) -> Result<LoadedPlan> {
     read_with(name, overrides, &Present::default())
 }
 
+/// Reads the plan `name`, and loads it with the overrides and an application's `present` settings.
 fn read_with(name: &str, overrides: &[Override], present: &Present) -> Result<LoadedPlan> {
     let (file, text) = match shipped::plan(name) {
         _ if name == WATCH => (name.into(), include_str!("watch.toml").into()),
@@ -174,7 +176,7 @@ fn read_with(name: &str, overrides: &[Override], present: &Present) -> Result<Lo
     if let Some(config) =
         loaded.as_ref().ok().and_then(|loaded| loaded.plan.mirror_maker()?.config.as_ref())
     {
-        // The user's file takes precedence over the plan, and the command line over both.
+        // The user's MirrorMaker file overrides the plan, and the command line overrides both.
         let overrides = [&targets::mirror::overrides(config)?, overrides].concat();
         loaded = plan::load_with(&file, &text, &overrides, present);
     }
@@ -182,6 +184,7 @@ fn read_with(name: &str, overrides: &[Override], present: &Present) -> Result<Lo
         Ok(loaded) => Ok(LoadedPlan { loaded, text }),
         Err(mut error) => {
             for problem in &mut error.problems {
+                // The suffix is `-b` in the options for cluster B.
                 if let Some(suffix) = problem.origin.strip_prefix("--command-config") {
                     let help =
                         format!("add --bootstrap{suffix} HOST:PORT or --cluster{suffix} FILE");

@@ -35,10 +35,10 @@ pub struct Request<'a> {
     pub budget: Duration,
     /// The number of trials that measure how often the result reproduces the failure.
     pub trials: u32,
-    /// Of Apache Kafka.
+    /// The releases of Apache Kafka on which the result is also measured.
     pub releases: &'a [String],
     pub overrides: Vec<Override>,
-    /// The same as arguments for a shell.
+    /// The same overrides as arguments for a shell.
     pub options: Vec<String>,
     /// The user's consent to provoke the failure on an external cluster.
     pub allows_repeated_failures: bool,
@@ -52,20 +52,21 @@ pub struct Request<'a> {
 /// The run cannot be read or has no such failure, or its external cluster is not named again.
 pub fn preview(request: &Request) -> Result<String> {
     let (run, facts) = open(request.run)?;
-    let failure = select(&mut failures(&facts, &run), request, &facts)?;
+    let failure = take_requested(&mut failures(&facts, &run), request, &facts)?;
     let original = Original::read(&run, &facts, &failure, &request.overrides)?;
     let plan = original.whole.text(&request.overrides);
     Ok(format!("# failure {}: {}\n{plan}", request.failure, failure.signature))
 }
 
-/// Must be called before the process has a second thread.
+/// Searches for a short plan with the failure, and measures how often that plan fails. Must be
+/// called before the process has a second thread.
 ///
 /// # Errors
 /// As for [`preview`]; or consent or software is missing, or the results cannot be written.
 pub fn shrink(request: &Request) -> Result<(Summary, Exit)> {
     let (run, facts) = open(request.run)?;
     let mut others = failures(&facts, &run);
-    let failure = select(&mut others, request, &facts)?;
+    let failure = take_requested(&mut others, request, &facts)?;
     let original = Original::read(&run, &facts, &failure, &request.overrides)?;
     let own = Target { overrides: request.overrides.clone(), options: request.options.clone() };
     let plan = own.load(&original.whole)?;
@@ -76,7 +77,7 @@ pub fn shrink(request: &Request) -> Result<(Summary, Exit)> {
         let release = Release::new(version)?;
         release.fetch(request.progress)?;
         let target = targets[0].on_release(version, release.home());
-        // If it is invalid for Kafka, the reduced plan may still be valid.
+        // The whole plan may be invalid for this release, and the reduced plan still be valid.
         if let Ok(plan) = target.load(&original.whole) {
             runner::fetch(&plan, request.progress)?;
         }
@@ -85,8 +86,8 @@ pub fn shrink(request: &Request) -> Result<(Summary, Exit)> {
     isolation::enter(&plan)?;
     let interrupt = Interrupt::install()?;
     // The budget ends a trial, but does not shorten its healing.
-    let healed = request.budget + Duration::from_millis(plan.duration_ms_max());
-    interrupt.after(request.budget, healed)?;
+    let healing_limit = request.budget + Duration::from_millis(plan.duration_ms_max());
+    interrupt.after(request.budget, healing_limit)?;
 
     let summary = Summary::new(request, &facts, failure, others, original.whole.size());
     let mut runs = Runs::new(request, targets, summary, &interrupt)?;
@@ -102,18 +103,21 @@ fn open(directory: &Path) -> Result<(RunDir, Facts)> {
     Ok((run, facts))
 }
 
-fn select(all: &mut Vec<Failure>, request: &Request, facts: &Facts) -> Result<Failure> {
+fn take_requested(all: &mut Vec<Failure>, request: &Request, facts: &Facts) -> Result<Failure> {
     if (1..=all.len()).contains(&request.failure) {
         return Ok(all.remove(request.failure - 1));
     }
     let (run, verdict) = (request.run.display(), facts.verdict.verdict.as_str());
-    let listed =
-        (1..).zip(all.iter()).map(|(at, failure)| format!("\n  {at}  {}", failure.signature));
-    Err(Refused::usage(match listed.collect::<String>().as_str() {
-        "" => format!("nothing to shrink: the verdict of {run} is {verdict}; name a broken run"),
-        listed => format!("{run} has no failure {}; use one of:{listed}", request.failure),
-    })
-    .into())
+    let mut list = String::new();
+    for (number, failure) in (1..).zip(all.iter()) {
+        list += &format!("\n  {number}  {}", failure.signature);
+    }
+    let why = if all.is_empty() {
+        format!("nothing to shrink: the verdict of {run} is {verdict}; name a broken run")
+    } else {
+        format!("{run} has no failure {}; use one of:{list}", request.failure)
+    };
+    Err(Refused::usage(why).into())
 }
 
 fn require_consent(plan: &Plan, request: &Request) -> Result<()> {

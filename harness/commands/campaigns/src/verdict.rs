@@ -5,8 +5,9 @@ use reports::exploration::Exploration;
 use reports::formatting::counted;
 use reports::nights::{Night, OpenFinding};
 
-/// After a missed control, the checks prove nothing. A broken promise of an earlier night counts
-/// until its cell has a new result.
+/// The worst verdict of the night's runs. If a control, that is a seeded defect, was not found, the
+/// checks prove nothing. A broken promise of an earlier night counts until its cell has a new
+/// result.
 pub(crate) fn judge_night(night: &Night) -> VerdictKind {
     let is_complete = night.has_ended()
         && night.error.is_none()
@@ -25,6 +26,8 @@ pub(crate) fn judge_night(night: &Night) -> VerdictKind {
     VerdictKind::worst(parts)
 }
 
+/// The verdict on an exploration, with its reason.
+///
 /// A search cannot confirm every fault that it tries, so a minority of rounds without a verdict
 /// does not count, nor does one that the budget interrupted. One with signs of a failure always
 /// does.
@@ -41,6 +44,7 @@ pub(crate) fn judge_exploration(exploration: &Exploration) -> (VerdictKind, Stri
     if let known @ 1.. = findings.iter().filter(|finding| finding.known.is_some()).count() {
         found += &format!(" ({known} known)");
     }
+    // The first part with the worst verdict gives the reason.
     let mut parts = Vec::new();
     if broken > 0 {
         parts.push((Broken, format!("{found} in {broken} of {all}")));

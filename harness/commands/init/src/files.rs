@@ -20,10 +20,11 @@ struct Job<'a> {
     /// Relative paths begin here, also those in the client's properties.
     working_directory: PathBuf,
     directory: PathBuf,
+    /// The path of this binary.
     program: PathBuf,
 }
 
-/// The name and the text of a file.
+/// Renders the template with this name. The result is the name and the text of the file.
 macro_rules! render {
     ($job:expr, $name:tt) => {{
         #[derive(Template)]
@@ -35,7 +36,7 @@ macro_rules! render {
     }};
 }
 
-/// Returns the summary.
+/// Writes all files of the job, unless one of them exists. Returns the summary for the user.
 pub fn write(request: &Request, survey: &Survey) -> Result<String> {
     let namespace = match &request.platform {
         Platform::Kubernetes { namespace } => namespace.as_str(),
@@ -55,7 +56,8 @@ pub fn write(request: &Request, survey: &Survey) -> Result<String> {
         let path = request.directory.join(name);
         create(&path, &text).with_context(|| format!("cannot write {}", path.display()))?;
     }
-    Ok(render!(&job, "summary.txt").1)
+    let (_, summary) = render!(&job, "summary.txt");
+    Ok(summary)
 }
 
 fn create(path: &Path, text: &str) -> std::io::Result<()> {
@@ -91,7 +93,7 @@ impl Job<'_> {
         Ok(files)
     }
 
-    /// `docker` or `podman`
+    /// `docker` or `podman`, if the nodes run in their containers.
     fn engine(&self) -> Option<&str> {
         match &self.request.platform {
             Platform::Containers { program } => Some(program),
@@ -125,7 +127,8 @@ impl Job<'_> {
     }
 }
 
-/// For templates. On one line, because a prefix such as `#faults` disables only one.
+/// For templates: the text as a TOML string. It is on one line, because a prefix such as `#faults`
+/// disables only one line.
 fn toml_string(text: impl ToString) -> String {
     serde_json::Value::from(text.to_string()).to_string()
 }
@@ -135,7 +138,7 @@ fn inline_list(texts: &[String]) -> String {
     format!("[{}]", Vec::from_iter(texts.iter().map(toml_string)).join(", "))
 }
 
-/// For templates.
+/// For templates: the path, quoted for a shell.
 fn shell_word(path: impl AsRef<Path>) -> String {
     plan::shell::quoted(&path.as_ref().to_string_lossy())
 }

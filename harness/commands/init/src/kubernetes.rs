@@ -42,6 +42,8 @@ pub fn survey(request: &Request, namespace: &str, programs: Programs<'_>) -> Res
     choose_listener(survey, request.command_config.is_some())
 }
 
+/// Takes the survey's addresses from one listener, and notes the others. With a login it prefers a
+/// listener with TLS or SASL, and otherwise one without.
 fn choose_listener(mut survey: Survey, has_login: bool) -> Result<Survey> {
     let mut listeners = survey.listeners();
     listeners.retain(|listener| !listener.is_loopback());
@@ -63,6 +65,8 @@ fn choose_listener(mut survey: Survey, has_login: bool) -> Result<Survey> {
     Ok(survey)
 }
 
+/// Whether the pod may run a node: it is one of Strimzi's Kafka pods or belongs to a StatefulSet,
+/// and the request selects it.
 fn is_candidate(request: &Request, pod: &Value) -> bool {
     if label(pod, "strimzi.io/cluster").is_some() {
         return strimzi_cluster(pod).is_some() && request.selects(name(pod), "kafka");
@@ -75,13 +79,15 @@ fn is_candidate(request: &Request, pod: &Value) -> bool {
         && request.selects(name(pod), &description)
 }
 
-/// ZooKeeper, the exporter and the entity operator have the cluster's label too, but other names.
+/// The name of the pod's cluster, if it is one of Strimzi's Kafka pods. ZooKeeper, the exporter and
+/// the entity operator have the cluster's label too, but other names.
 fn strimzi_cluster(pod: &Value) -> Option<&str> {
     let cluster = label(pod, "strimzi.io/cluster")?;
     (label(pod, "strimzi.io/name")?.strip_suffix("-kafka")? == cluster).then_some(cluster)
 }
 
-/// Strimzi names a pod CLUSTER-POOL-ID. Before node pools, pods had no labels for their roles.
+/// The node in a pod of Strimzi, which is named CLUSTER-POOL-ID. A pod without labels for its roles
+/// is from before node pools, and is a broker.
 fn strimzi_node(pod: &Value, cluster: &str) -> Result<Node, String> {
     let id = name(pod).rsplit('-').next().and_then(|id| id.parse().ok());
     Ok(Node {
@@ -107,7 +113,8 @@ impl Kubectl<'_> {
         Ok(serde_json::from_str(&output)?)
     }
 
-    /// Tries the containers in turn. Kafka's is first: sidecars may see its processes too.
+    /// Finds the pod's node by trying its containers in turn. Kafka's container is first, because
+    /// sidecars may see its processes too.
     fn probe(&self, pod: &Value) -> Result<Node, String> {
         let containers =
             items(&pod["spec"]["containers"]).filter_map(|container| container["name"].as_str());
@@ -125,10 +132,11 @@ impl Kubectl<'_> {
         Err(reasons.join("; "))
     }
 
-    /// The bootstrap Service has a port for replication, and one for each internal listener.
+    /// The internal listeners of a cluster. Its bootstrap Service has a port for each, and one for
+    /// replication.
     fn strimzi_listeners(&self, cluster: &str) -> Result<Vec<Listener>> {
         let service = format!("{cluster}-kafka-bootstrap");
-        // The account may lack the right to read it.
+        // The account may lack the right to read the Kafka resource. The protocol is then guessed.
         let resource = self.get(&format!("kafkas.kafka.strimzi.io/{cluster}")).unwrap_or_default();
         let listener = |port: &Value| {
             let name = port["name"].as_str().filter(|name| *name != "tcp-replication")?;

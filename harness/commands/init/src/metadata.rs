@@ -1,4 +1,4 @@
-//! The nodes that the cluster itself reports.
+//! Asks the cluster itself for its brokers and voters, and completes a survey with them.
 
 use crate::request::Request;
 use crate::survey::{Node, Survey};
@@ -43,7 +43,8 @@ impl Metadata {
         self.cluster.cluster_id.as_ref() == Some(&node.cluster)
     }
 
-    /// A broker is mapped to the host that it advertises, unless others advertise it too.
+    /// The survey of a cluster on plain hosts. A broker is mapped to the host that it advertises,
+    /// unless others advertise it too.
     pub fn into_hosts(self) -> Survey {
         let (mut survey, brokers) = (Survey::default(), &self.cluster.brokers);
         for broker in brokers {

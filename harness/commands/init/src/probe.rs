@@ -8,7 +8,8 @@ pub type Programs<'a> = &'a dyn Fn(&str, &[&str], &str) -> std::io::Result<Strin
 
 type Properties<'a> = BTreeMap<&'a str, &'a str>;
 
-/// `exec`: the arguments of `program` that precede a command in the container.
+/// Runs `probe.sh` in a container. Returns its only node, or why there is none. `exec`: the
+/// arguments of `program` that precede a command in the container.
 pub fn node(programs: Programs<'_>, program: &str, exec: &[&str]) -> Result<Node, String> {
     let script = [inject::IDENTITY_SCRIPT, include_str!("probe.sh")].concat();
     let output = programs(program, &[exec, &["sh", "-s"]].concat(), &script);
@@ -36,7 +37,7 @@ fn parse(paragraph: &str) -> Option<Node> {
     })
 }
 
-/// Those that clients can use. The one between brokers is last.
+/// The listeners that clients can use. The one between brokers is last.
 fn listeners(properties: &Properties<'_>) -> Vec<Listener> {
     let list = |key: &str| -> Vec<String> {
         // Java escapes colons when it writes properties.

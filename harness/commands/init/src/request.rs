@@ -6,12 +6,12 @@ use std::path::PathBuf;
 pub struct Request {
     pub directory: PathBuf,
     pub platform: Platform,
-    /// Empty: the addresses that the nodes advertise.
+    /// The addresses that the job uses. If there are none, it uses those that the nodes advertise.
     pub bootstrap: Vec<String>,
     /// Prefixes of the names of pods or containers.
     pub names: Vec<String>,
     pub command_config: Option<PathBuf>,
-    /// Of the CronJob.
+    /// The name of the CronJob's image.
     pub image: Option<String>,
 }
 

@@ -21,11 +21,11 @@ pub struct Node {
     pub is_broker: bool,
     /// The name of its pod, container or host.
     pub place: String,
-    /// In its pod.
+    /// On Kubernetes, the name of its container in the pod.
     pub container: String,
     /// What shows that the node runs there.
     pub evidence: &'static str,
-    /// A part of its command line.
+    /// A part of its command line that identifies its process, such as `kafka.Kafka`.
     pub process: String,
     pub is_pid_1: bool,
     pub listeners: Vec<Listener>,
@@ -39,13 +39,15 @@ pub struct Listener {
 }
 
 impl Node {
-    /// As in plans and reports.
+    /// The node's name in plans and reports: `n1` for a broker, `c9` for a dedicated controller.
     pub fn name(&self) -> String {
         format!("{}{}", if self.is_broker { 'n' } else { 'c' }, self.id)
     }
 }
 
 impl Survey {
+    /// Adds the node of a pod, container or host, in the order of the ids; or a note on why that
+    /// has none.
     pub fn add(&mut self, place: &str, found: Result<Node, String>) {
         match found {
             Ok(node) => {
@@ -56,14 +58,16 @@ impl Survey {
         }
     }
 
-    /// `searched`: the candidates, for the error.
+    /// Fails unless there are nodes, all of one cluster. `searched` describes the candidates in the
+    /// error.
     pub fn require_one_cluster(&self, searched: &str) -> Result<()> {
         let mut clusters: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for node in &self.nodes {
             let text = format!("{} ({})", node.place, node.name());
             clusters.entry(&node.cluster).or_default().push(text);
         }
-        // Images have a default cluster id, so only the node ids may show a second cluster.
+        // Images have a default cluster id, so a repeated node id may be the only sign of a second
+        // cluster.
         let ids: BTreeSet<i32> = self.nodes.iter().map(|node| node.id).collect();
         let (what, lines) = match clusters.len() {
             1 if ids.len() == self.nodes.len() => return Ok(()),

@@ -45,12 +45,12 @@ struct Search {
     check: Option<String>,
 }
 
-/// By defect.
+/// The searches for each defect.
 type Results = BTreeMap<String, Vec<Search>>;
 
 pub fn run(sh: &Shell, args: Args) -> Result<()> {
     let highwater = args.highwater.path(sh)?;
-    let defects = if args.defects.is_empty() { all(sh, &highwater)? } else { args.defects };
+    let defects = if args.defects.is_empty() { all_defects(sh, &highwater)? } else { args.defects };
     let file = results_file(sh, &highwater)?;
     let mut results: Results = match sh.path_exists(&file) {
         true => serde_json::from_str(&sh.read_file(&file)?)
@@ -62,7 +62,7 @@ pub fn run(sh: &Shell, args: Args) -> Result<()> {
             while let Some(search) = unfinished(&mut results, defect, nth, args.limit) {
                 let first = (nth + 1) * SEEDS_APART + search.schedules;
                 let seeds = first..first + SAVED_EVERY.min(args.limit - search.schedules);
-                extend(search, sh, &highwater, defect, seeds)?;
+                continue_search(search, sh, &highwater, defect, seeds)?;
                 sh.write_file(&file, serde_json::to_string(&results)?)?;
                 eprintln!("{}", row(defect, &results[defect]));
             }
@@ -88,13 +88,13 @@ fn unfinished<'a>(
         .filter(|search| search.check.is_none() && search.schedules < limit)
 }
 
-fn all(sh: &Shell, highwater: &Path) -> Result<Vec<String>> {
+fn all_defects(sh: &Shell, highwater: &Path) -> Result<Vec<String>> {
     let list: Value = cmd!(sh, "{highwater} list defects --json").read()?.parse()?;
     let defects = list.as_array().context("`highwater list defects` printed no list")?;
     Ok(defects.iter().filter_map(|defect| defect["name"].as_str().map(String::from)).collect())
 }
 
-/// Searches of another binary are in another file.
+/// The file with the searches of this binary, which is named after the binary's hash.
 fn results_file(sh: &Shell, highwater: &Path) -> Result<PathBuf> {
     let mut hasher = DefaultHasher::new();
     hasher.write(&sh.read_binary_file(highwater)?);
@@ -103,7 +103,7 @@ fn results_file(sh: &Shell, highwater: &Path) -> Result<PathBuf> {
 }
 
 /// Continues a search with these seeds.
-fn extend(
+fn continue_search(
     search: &mut Search,
     sh: &Shell,
     highwater: &Path,
@@ -136,20 +136,22 @@ fn extend(
 fn children_cpu_s(sh: &Shell) -> Result<f64> {
     let stat = sh.read_file("/proc/self/stat")?;
     let (_, fields) = stat.rsplit_once(')').context("/proc/self/stat has no command")?;
+    // The fields after the command begin with number 3.
     let ticks = fields.split_whitespace().skip(13).take(2).map(str::parse::<f64>);
     Ok(ticks.sum::<Result<f64, _>>()? / TICKS_PER_SECOND)
 }
 
-/// The median search; of an even number, the longer one of the two in the middle.
+/// The defect's row of the table. It shows the median search; of an even number, the longer one of
+/// the two in the middle.
 fn row(defect: &str, searches: &[Search]) -> String {
     let mut sorted = searches.to_vec();
     sorted.sort_by_key(|search| (search.check.is_none(), search.schedules));
     let Search { schedules, cpu_s, check } = &sorted[sorted.len() / 2];
     let over = if check.is_none() { "over " } else { "" };
     let checks: Vec<&String> = sorted.iter().filter_map(|search| search.check.as_ref()).collect();
-    let usual =
+    let most_frequent =
         checks.iter().max_by_key(|check| checks.iter().filter(|other| other == check).count());
-    let usual = usual.map_or(String::new(), |check| format!("`{check}`"));
+    let usual = most_frequent.map_or(String::new(), |check| format!("`{check}`"));
     let found = format!("{} of {}", checks.len(), searches.len());
     format!("| `{defect}` | {over}{schedules} | {over}{cpu_s:.1} | {found} | {usual} |")
 }

@@ -1,4 +1,4 @@
-//! The files of a release for this machine's platform, in `target/dist`, and the container image.
+//! Builds the release archive for this machine's platform and the container image in `target/dist`.
 
 use crate::workspace::{self, Highwater};
 use anyhow::{Context, Result};
@@ -86,6 +86,7 @@ fn copy_licences(sh: &Shell) -> Result<()> {
     let metadata = metadata.arg("--manifest-path").arg(workspace::root().join("Cargo.toml"));
     let metadata: serde_json::Value = serde_json::from_str(&metadata.read()?)?;
     let packages = metadata["packages"].as_array().into_iter().flatten();
+    // The workspace's own packages have no `source`.
     for package in packages.filter(|package| !package["source"].is_null()) {
         let manifest = package["manifest_path"].as_str().context("a package has no manifest")?;
         let source = manifest.trim_end_matches("/Cargo.toml");

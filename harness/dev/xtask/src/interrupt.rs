@@ -17,12 +17,13 @@ pub fn install() -> Result<()> {
     Ok(())
 }
 
+/// Fails if a signal was received.
 pub fn check() -> Result<()> {
     ensure!(!INTERRUPTED.load(Ordering::Relaxed), "interrupted");
     Ok(())
 }
 
-/// Waits between two polls.
+/// Waits between two polls, and then fails if a signal was received.
 pub fn pause() -> Result<()> {
     std::thread::sleep(POLL_INTERVAL);
     check()

@@ -29,10 +29,10 @@ pub struct Args {
 
 #[derive(Serialize, Deserialize)]
 struct Search {
-    /// Of `highwater explore`.
+    /// The options of `highwater explore`.
     options: String,
     budget_minutes: u64,
-    /// Ids of the catalogue.
+    /// The bugs to find, by their ids in the catalogue.
     bugs: Vec<String>,
     /// For a bug that a run cannot prove: a part of the signature of its findings.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -45,7 +45,7 @@ struct Search {
 struct Measured {
     date: String,
     seed: u64,
-    /// Until the end of the first round that showed each bug.
+    /// For each bug, the time until the end of the first round that showed it.
     found_after_s: BTreeMap<String, u64>,
 }
 
@@ -65,9 +65,9 @@ struct Round {
 #[derive(Deserialize)]
 struct Finding {
     signature: String,
-    /// Its id and its title.
+    /// The id and the title of the known bug that it is.
     known: Option<(String, String)>,
-    /// Counted from 1.
+    /// The rounds that showed it, counted from 1.
     rounds: Vec<usize>,
 }
 
@@ -91,11 +91,13 @@ pub fn run(sh: &Shell, args: Args) -> Result<()> {
         search.result = Some(Measured { date, seed: args.seed, found_after_s });
         sh.write_file(&file, serde_json::to_string_pretty(&searches)? + "\n")?;
     }
+    // With this variable, the crate's tests generate docs/reference/known-bugs.md.
     let _update = sh.push_env("HIGHWATER_UPDATE", "1");
     workspace::cargo(sh, "test --locked --package highwater-known-bugs").map(drop)
 }
 
-/// Ends when the budget is used, or all bugs are found.
+/// Runs `highwater explore` until its budget is used, or all bugs are found. Returns after how many
+/// seconds each bug was found.
 fn explore(
     highwater: &Path,
     search: &Search,
@@ -112,7 +114,7 @@ fn explore(
     let has_all = |exploration: &Exploration| search.found(exploration).len() == search.bugs.len();
     while child.try_wait()?.is_none() {
         if interrupt::pause().is_err() || read().is_ok_and(|exploration| has_all(&exploration)) {
-            // It heals its faults, and stops its clusters.
+            // On SIGTERM, highwater heals its faults and stops its clusters.
             kill_process(Pid::from_child(&child), Signal::TERM)?;
             child.wait()?;
         }

@@ -48,16 +48,23 @@ enum Task {
     MessageSchemas(message_schemas::Args),
 }
 
+const EXIT_USAGE: u8 = 64;
+const EXIT_INTERRUPTED: u8 = 130;
+
 fn main() -> ExitCode {
-    match Task::try_parse().map(run) {
-        Ok(Ok(())) => ExitCode::SUCCESS,
-        Ok(Err(error)) => {
-            eprintln!("xtask: {error:#}");
-            ExitCode::from(if interrupt::check().is_err() { 130 } else { 1 })
-        }
+    let task = match Task::try_parse() {
+        Ok(task) => task,
         Err(usage) => {
             let _ = usage.print();
-            ExitCode::from(if usage.use_stderr() { 64 } else { 0 })
+            // clap also returns the help as an error, but prints it on stdout.
+            return if usage.use_stderr() { EXIT_USAGE.into() } else { ExitCode::SUCCESS };
+        }
+    };
+    match run(task) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("xtask: {error:#}");
+            if interrupt::check().is_err() { EXIT_INTERRUPTED.into() } else { ExitCode::FAILURE }
         }
     }
 }

@@ -32,6 +32,7 @@ impl<'a> Cluster<'a> {
         ["/proc", &self.pid, file].iter().collect()
     }
 
+    /// The number after `key` in a file in `/proc` about node 1.
     fn counter(&self, file: &str, key: &str) -> Result<u64> {
         let text = std::fs::read_to_string(self.proc(file)).unwrap_or_default();
         let value = text.split_whitespace().skip_while(|word| *word != key).nth(1);

@@ -38,15 +38,17 @@ pub fn run(sh: &Shell, args: Args) -> Result<()> {
     Ok(sh.write_file(output, code)?)
 }
 
+/// The Rust code of a message's `SCHEMA`, from its JSON file. `None`: the file is invalid.
 fn constant(text: &str) -> Option<String> {
     let json: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
     let schema: Value = json.parse().ok()?;
     let flexible = &schema["flexibleVersions"];
-    let flexible = if flexible == "none" { "END" } else { versions(flexible)?.0 };
-    Some(format!("const SCHEMA: &'static Schema = &({flexible}, {});", fields(&schema, &schema)?))
+    let (first_flexible, _) = if flexible == "none" { ("END", "END") } else { versions(flexible)? };
+    let field_list = fields(&schema, &schema)?;
+    Some(format!("const SCHEMA: &'static Schema = &({first_flexible}, {field_list});"))
 }
 
-/// The first and the last version of `3`, `3-5`, `3+` or `none`.
+/// The first and the last version of `3`, `3-5` or `3+`. For `none`, it is an empty range.
 fn versions(range: &Value) -> Option<(&str, &str)> {
     let range = if range == "none" { "1-0" } else { range.as_str()? };
     if let Some(first) = range.strip_suffix('+') {
@@ -55,6 +57,7 @@ fn versions(range: &Value) -> Option<(&str, &str)> {
     Some(range.split_once('-').unwrap_or((range, range)))
 }
 
+/// The Rust code of the list of fields of a message, or of a structure in its `schema`.
 fn fields(structure: &Value, schema: &Value) -> Option<String> {
     let mut rows = Vec::new();
     for field in structure["fields"].as_array()? {
@@ -63,13 +66,15 @@ fn fields(structure: &Value, schema: &Value) -> Option<String> {
         if let Some(tag) = field.get("tag") {
             // Some schemas have the tag as a string.
             let tag = tag.to_string().replace('"', "");
-            kind = format!("Tagged({tag}, {}, &{kind})", versions(&field["taggedVersions"])?.0);
+            let (first_tagged, _) = versions(&field["taggedVersions"])?;
+            kind = format!("Tagged({tag}, {first_tagged}, &{kind})");
         }
         rows.push(format!("({first}, {last}, {kind})"));
     }
     Some(format!("&[{}]", rows.join(", ")))
 }
 
+/// The Rust code of the `Kind` for the type `name`: that of the field, or of its array's elements.
 fn kind(name: &str, field: &Value, schema: &Value) -> Option<String> {
     Some(match name {
         "bool" | "int8" => "Fixed(1)".into(),
@@ -97,6 +102,7 @@ fn kind(name: &str, field: &Value, schema: &Value) -> Option<String> {
 
 /// Fills lines of 100 columns. rustfmt would give each field several lines.
 fn wrap(constant: &str) -> String {
+    // Each word brings a space, so the first line is indented by 4, and the others by 8.
     let (mut text, mut line) = (String::new(), " ".repeat(3));
     for word in constant.split(' ') {
         if line.len() + 1 + word.len() > 100 {

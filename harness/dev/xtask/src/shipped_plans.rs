@@ -1,4 +1,4 @@
-//! The shipped plans with their expected verdicts, on the bundled cluster and on Apache Kafka.
+//! Runs the shipped plans on the bundled cluster and on Apache Kafka, and checks their verdicts.
 
 use crate::interrupt;
 use crate::workspace::Highwater;
@@ -125,7 +125,8 @@ pub fn all(sh: &Shell, highwater: &Path) -> Vec<PlanRun> {
     runs
 }
 
-/// `None`: this machine lacks a release of Apache Kafka that the plan needs on this target.
+/// The options that select the target. `None`: this machine lacks a release of Apache Kafka that
+/// the plan needs on it.
 fn target_options(sh: &Shell, plan: &str, target: &str, highwater: &Path) -> Option<Vec<String>> {
     let home = sh.var("HIGHWATER_KAFKA_HOME").ok();
     let former = sh.var("HIGHWATER_KAFKA_FORMER_HOME").ok();
@@ -153,8 +154,9 @@ pub fn check_verdict(output: &str, expected: &str) -> Result<()> {
     Ok(())
 }
 
-/// A race in MirrorMaker decides whether this plan meets the defect, and highwater is right to
-/// report it (docs/findings/unsigned-fencing-request.md).
+/// Whether the only promise that did not hold is due to a known defect of MirrorMaker. A race
+/// decides whether `mirror-exactly-once` meets it, and highwater is right to report it
+/// (docs/findings/unsigned-fencing-request.md).
 fn has_only_unsigned_fencing_request(result: &Value) -> bool {
     let promises = result["promises"].as_array().into_iter().flatten();
     // The plan's mirror copies no ACLs.
@@ -166,21 +168,19 @@ fn has_only_unsigned_fencing_request(result: &Value) -> bool {
         && only["because"].as_str().is_some_and(|why| why.contains(UNSIGNED_REQUEST))
 }
 
+/// The cells of a run's row after the first, from the output of `highwater run --json`.
 fn cells(output: &str) -> Option<String> {
     let result: Value = output.parse().ok()?;
     let count = |name: &str| {
         let check = result["checks"].as_array()?.iter().find(|check| check["name"] == name)?;
         check["count"].as_u64().filter(|count| *count > 0)
     };
-    Some(format!(
-        "{} | {}{} | {} | {} | {:.1} s",
-        result["target"].as_str()?,
-        result["verdict"].as_str()?,
-        count("duplicate").map(|count| format!(", {count} duplicates")).unwrap_or_default(),
-        result["counts"]["ok"],
-        count("lost-write").unwrap_or(0),
-        result["availability"]["longest_outage_ms"].as_f64()? / 1000.0
-    ))
+    let (target, verdict) = (result["target"].as_str()?, result["verdict"].as_str()?);
+    let duplicates =
+        count("duplicate").map_or(String::new(), |number| format!(", {number} duplicates"));
+    let (acknowledged, lost) = (&result["counts"]["ok"], count("lost-write").unwrap_or(0));
+    let outage_s = result["availability"]["longest_outage_ms"].as_f64()? / 1000.0;
+    Some(format!("{target} | {verdict}{duplicates} | {acknowledged} | {lost} | {outage_s:.1} s"))
 }
 
 #[cfg(test)]

@@ -39,6 +39,7 @@ pub struct Args {
     jobs: Option<NonZero<usize>>,
 }
 
+/// The suites in ascending order: the long tests need all that the default suite needs.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
 pub enum Suite {
     Default,
@@ -85,6 +86,7 @@ pub fn run(sh: &Shell, args: Args) -> Result<()> {
         let run = |case: &Case, company| case.run(&environment, company);
         schedule::run(&catalogue.cases, limits, run, |case, run| results.record(&case.name, run))
     });
+    // The results are reported also after an error or an interrupt.
     ended.and(results.report(is_strict))
 }
 

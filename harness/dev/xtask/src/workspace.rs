@@ -1,4 +1,4 @@
-//! Builds by Cargo, and the directories of the workspace.
+//! Builds programs and tests with Cargo, and finds the directories of the workspace.
 
 use anyhow::{Context, Result};
 use serde::Deserialize;
@@ -19,6 +19,7 @@ impl Highwater {
     }
 }
 
+/// A program that Cargo has built, from a line of `--message-format json`.
 #[derive(Deserialize)]
 pub struct Artifact {
     pub executable: PathBuf,
@@ -90,7 +91,8 @@ pub fn build_tests(sh: &Shell, selection: &str) -> Result<Vec<Artifact>> {
     programs(sh, &format!("test --no-run {selection}"))
 }
 
-/// `cargo run` sets these for xtask. The build script of `ring` runs again when they change.
+/// The environment variables that `cargo run` sets for xtask. Its child processes must not inherit
+/// them: the build script of `ring` runs again when they change.
 pub fn variables_of_cargo_run() -> impl Iterator<Item = String> {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"))
@@ -106,7 +108,7 @@ fn programs(sh: &Shell, command: &str) -> Result<Vec<Artifact>> {
     Ok(messages.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
 }
 
-/// Returns what it prints on stdout.
+/// Runs Cargo in the workspace's root, and returns what it prints on stdout.
 pub fn cargo(sh: &Shell, arguments: &str) -> Result<String> {
     let _root = sh.push_dir(root());
     let command = cmd!(sh, "cargo").args(arguments.split(' '));

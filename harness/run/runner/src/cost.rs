@@ -1,7 +1,8 @@
-//! Measures what the settings of paired plans cost on a cluster without faults.
+//! Measures the latency and throughput that a comparison's settings cost, without faults.
 //!
-//! At the plan's rate, all settings are measured at the same time, so that they share the noise.
-//! Then the load rises, for one setting at a time.
+//! Each setting is a plan with its own topic and producer on one shared cluster. At the base rate,
+//! all plans are measured at the same time, so that they share the noise. Then `rising_load`
+//! measures higher rates, for one plan at a time. A *trial* is one repetition of a measurement.
 
 mod rising_load;
 
@@ -25,13 +26,16 @@ use std::time::Duration;
 use suite::CreatedTopic;
 use targets::{Cluster, Found, connection, startup};
 
-const LATENCY_LENGTH: Duration = Duration::from_secs(4);
-const WARM_UP_LENGTH: Duration = Duration::from_secs(2);
-/// For a plan without a limit.
-const LATENCY_RATE: u64 = 1_000;
+/// The length of a trial at the base rate.
+const TRIAL_LENGTH: Duration = Duration::from_secs(4);
+/// The warm-up repeats a load of this length until the latency stops falling.
+const WARM_UP_LOAD_LENGTH: Duration = Duration::from_secs(2);
+/// The base rate of a plan whose rate is unlimited.
+const DEFAULT_RATE_PER_S: u64 = 1_000;
+const CLIENT_ID: &str = "p1";
 
-/// Adds `trials` measurements to the cost of each plan, also if an error ends them early. The plans
-/// have no faults.
+/// Sets up a cluster, measures the request's plan and the `paired` ones, and removes the cluster.
+/// `costs` has an entry for each plan in that order, and keeps what was measured before an error.
 ///
 /// # Errors
 /// The cluster is in quarantine or cannot be set up, a measurement fails, or a signal arrives.
@@ -44,31 +48,37 @@ pub fn measure(
     let (found, started_wall_ms) = (Found::for_plan(request.plan)?, wall_ms());
     Gate::admit(&found, &request)?;
     running_time::start().context("the operating system refused a thread")?;
-    let plans = with_own_topics(&request, paired, started_wall_ms);
+    let runs = with_own_topics(&request, paired, started_wall_ms);
     let directory = request.store.create_run("no-faults", request.seed, started_wall_ms)?;
-    let start = |(run, plan): &(u64, Plan)| {
-        Driver::start(plan, *run, &mut settings(plan), directory.path(), request.store)
+    let start_driver = |(run_id, plan): &(u64, Plan)| {
+        Driver::start(plan, *run_id, &mut settings(plan), directory.path(), request.store)
     };
-    let drivers: Vec<_> = plans.iter().map(start).collect::<Result<_>>()?;
-    let mut testbed = Testbed::create(found, &mut request, &plans, directory, started_wall_ms)?;
-    let plans = Vec::from_iter(plans.iter().map(|(_, plan)| plan));
-    let measured = rounds(&plans, &drivers, testbed.cluster.as_mut(), trials, costs, &|| {
-        request.interrupt.is_set()
-    });
+    let drivers: Vec<_> = runs.iter().map(start_driver).collect::<Result<_>>()?;
+    let mut testbed = Testbed::create(found, &mut request, &runs, directory, started_wall_ms)?;
+
+    let plans = Vec::from_iter(runs.iter().map(|(_, plan)| plan));
+    let interrupted = || request.interrupt.is_set();
+    let measured =
+        start_and_measure(&plans, &drivers, testbed.cluster.as_mut(), trials, costs, &interrupted);
+
     testbed.stop_nodes();
-    measured.and(testbed.remove(false).into_result())
+    let keeps_data = false;
+    let removed = testbed.remove(keeps_data).into_result();
+    measured.and(removed)
 }
 
+/// The rate of the plan's workload, in records a second.
 fn base_rate(plan: &Plan) -> u64 {
-    plan.workload.rate.per_second.unwrap_or(LATENCY_RATE)
+    plan.workload.rate.per_second.unwrap_or(DEFAULT_RATE_PER_S)
 }
 
 fn percentile_ms(sorted: &[Duration], percent: usize) -> f64 {
     sorted[(sorted.len() - 1) * percent / 100].as_secs_f64() * 1000.0
 }
 
-/// Between two brokers. `None`: the plan sets none, or has one broker.
-fn round_trip_ms(plan: &Plan, cluster: &dyn Cluster) -> Result<Option<f64>> {
+/// Measures the round trip between the first two brokers, through their proxies. `None`: the plan
+/// sets no `round_trip`, or the cluster has no proxies or only one broker.
+fn measure_round_trip_ms(plan: &Plan, cluster: &dyn Cluster) -> Result<Option<f64>> {
     if plan.target.round_trip.is_none() {
         return Ok(None);
     }
@@ -80,7 +90,9 @@ fn round_trip_ms(plan: &Plan, cluster: &dyn Cluster) -> Result<Option<f64>> {
     Ok(Some(time.as_secs_f64() * 1000.0))
 }
 
-fn rounds(
+/// Starts the cluster, and measures the base rate, the round trip and the higher rates. `drivers`
+/// and `costs` have an entry for each plan. The rates and times are those of the first plan.
+fn start_and_measure(
     plans: &[&Plan],
     drivers: &[Option<Driver>],
     cluster: &mut dyn Cluster,
@@ -89,12 +101,11 @@ fn rounds(
     interrupted: &dyn Fn() -> bool,
 ) -> Result<()> {
     let started = startup::start(plans, cluster, Clock::start(), interrupted)?;
-    let (plan, bootstrap) = (plans[0], cluster.bootstrap());
-    let meters = plans
-        .iter()
-        .zip(&started)
-        .map(|(plan, variant)| meter(plan, &variant.topics[0], &bootstrap));
-    let meters = Vec::from_iter(meters);
+    let (first_plan, bootstrap) = (plans[0], cluster.bootstrap());
+    let mut meters: Vec<Meter> = Vec::new();
+    for (plan, variant) in plans.iter().zip(&started) {
+        meters.push(create_meter(plan, &variant.topics[0], &bootstrap));
+    }
     let may_continue = || -> Result<()> {
         if let Some(why) = cluster.must_end() {
             bail!(why);
@@ -102,43 +113,57 @@ fn rounds(
         ensure!(!interrupted(), "interrupted");
         Ok(())
     };
-    // First, before the disks are busy with the other measurements.
-    let probes = plans.iter().zip(&meters).zip(drivers).map(|((plan, meter), driver)| {
-        let driver =
-            driver.as_ref().map(|running| running.processes.meter(meter.connection.clone()));
-        LatencyProbe { plan, meter, driver }
-    });
-    measure_latency(plan, &Vec::from_iter(probes), trials, costs, &may_continue)?;
-    let round_trip_ms = round_trip_ms(plan, cluster)?;
-    let rates = rates(plans);
+
+    // The base rate comes first, before the higher rates keep the disks busy.
+    let probes = plans
+        .iter()
+        .zip(&meters)
+        .zip(drivers)
+        .map(|((plan, meter), driver)| LatencyProbe::new(plan, meter, driver.as_ref()));
+    measure_base_rate(first_plan, &Vec::from_iter(probes), trials, costs, &may_continue)?;
+
+    let round_trip_ms = measure_round_trip_ms(first_plan, cluster)?;
+    let (higher_rates, why_missing) = match rates(plans) {
+        Ok(higher_rates) => (higher_rates, None),
+        Err(why) => (Vec::new(), Some(format!("the load did not rise: {why}"))),
+    };
     for cost in costs.iter_mut() {
         cost.round_trip_ms = round_trip_ms;
-        cost.missing = rates.as_ref().err().map(|why| format!("the load did not rise: {why}"));
+        cost.missing = why_missing.clone();
     }
-    let mut load = RisingLoad::new(plan, &meters, &bootstrap, trials, &may_continue);
-    rates.into_iter().flatten().try_for_each(|rate| load.measure(rate, costs))
+    let mut load = RisingLoad::new(first_plan, &meters, &bootstrap, trials, &may_continue);
+    higher_rates.into_iter().try_for_each(|rate| load.measure(rate, costs))
 }
 
 /// Measures latencies with the client library of its plan.
 struct LatencyProbe<'a> {
     plan: &'a Plan,
     meter: &'a Meter,
-    /// One process for all rounds, so that a virtual machine warms up.
+    /// The process that sends the records; `None`: the built-in librdkafka does. The warm-up and
+    /// all trials use the same process, so that a JVM stays warm.
     driver: Option<clients::driver::Driver>,
 }
 
-impl LatencyProbe<'_> {
-    fn latencies(&self, rate: u64, length: Duration) -> Result<Vec<Duration>> {
+impl<'a> LatencyProbe<'a> {
+    fn new(plan: &'a Plan, meter: &'a Meter, plan_driver: Option<&Driver>) -> Self {
+        let driver = plan_driver.map(|started| started.processes.meter(meter.connection.clone()));
+        LatencyProbe { plan, meter, driver }
+    }
+
+    /// Sends records at this rate. Returns their latencies, sorted.
+    fn send(&self, rate: u64, length: Duration) -> Result<Vec<Duration>> {
         let Some(driver) = &self.driver else {
-            return Ok(self.meter.load(rate, length, || ())?.latencies);
+            let on_connected = || ();
+            return Ok(self.meter.load(rate, length, on_connected)?.latencies);
         };
         let settings = settings(self.plan);
-        let producer = profile::producer(settings.profile, "p1", &settings.producer);
+        let producer = profile::producer(settings.profile, CLIENT_ID, &settings.producer);
         self.meter.latencies_through(driver, &producer, rate, length)
     }
 }
 
-fn measure_latency(
+/// Warms up for at most `time.warm_up`, and then adds the latencies of each trial to `costs`.
+fn measure_base_rate(
     plan: &Plan,
     probes: &[LatencyProbe<'_>],
     trials: u32,
@@ -146,18 +171,20 @@ fn measure_latency(
     may_continue: &dyn Fn() -> Result<()>,
 ) -> Result<()> {
     let rate = base_rate(plan);
-    let round = |length| {
+    let send_with_all = |length| {
         may_continue()?;
-        in_parallel(probes, |probe| probe.latencies(rate, length).context("a send failed"))
+        in_parallel(probes, |probe| probe.send(rate, length).context("a send failed"))
     };
-    let (began, mut slowest_ms) = (Instant::now(), Vec::new());
-    while !is_warm(&slowest_ms) && began.elapsed() < Duration::from_millis(plan.time.warm_up.0) {
-        let latencies = round(WARM_UP_LENGTH)?;
+    let (began, warm_up_max) = (Instant::now(), Duration::from_millis(plan.time.warm_up.0));
+    // For each load of the warm-up, the median latency of the slowest plan.
+    let mut slowest_ms = Vec::new();
+    while !is_warm(&slowest_ms) && began.elapsed() < warm_up_max {
+        let latencies = send_with_all(WARM_UP_LOAD_LENGTH)?;
         let medians_ms = latencies.iter().map(|sorted| percentile_ms(sorted, 50));
         slowest_ms.push(medians_ms.fold(0.0, f64::max));
     }
     for _ in 0..trials {
-        for (cost, sorted) in costs.iter_mut().zip(round(LATENCY_LENGTH)?) {
+        for (cost, sorted) in costs.iter_mut().zip(send_with_all(TRIAL_LENGTH)?) {
             cost.rate_per_s = Some(rate);
             cost.latency_p50_ms.push(percentile_ms(&sorted, 50));
             cost.latency_p99_ms.push(percentile_ms(&sorted, 99));
@@ -166,22 +193,24 @@ fn measure_latency(
     Ok(())
 }
 
-/// Whether the last three rounds were not clearly faster than the best one before. A new virtual
-/// machine of Kafka is many times slower.
+/// Whether the latency has stopped falling: none of the last three values is more than 10% below
+/// the best earlier one. Kafka is many times slower on a JVM that has just started.
 fn is_warm(latencies_ms: &[f64]) -> bool {
     let (earlier, last) = latencies_ms.split_at(latencies_ms.len().saturating_sub(3));
-    earlier.iter().any(|best| last.iter().all(|latency| *latency >= 0.9 * best))
+    let Some(best_ms) = earlier.iter().copied().reduce(f64::min) else { return false };
+    last.iter().all(|latency_ms| *latency_ms >= 0.9 * best_ms)
 }
 
-fn meter(plan: &Plan, topic: &CreatedTopic, bootstrap: &Bootstrap) -> Meter {
-    let settings = settings(plan);
+/// A meter is a producer that records only its latencies, and no history.
+fn create_meter(plan: &Plan, topic: &CreatedTopic, bootstrap: &Bootstrap) -> Meter {
+    let (settings, seed) = (settings(plan), 0);
     Meter {
         connection: connection::for_cluster(bootstrap),
-        properties: profile::producer(settings.profile, "p1", &settings.producer).properties,
+        properties: profile::producer(settings.profile, CLIENT_ID, &settings.producer).properties,
         topic: topic.name.clone(),
         partitions: plan.topic.partitions,
         record_bytes: settings.record_bytes,
-        filler: settings.filler(0),
+        filler: settings.filler(seed),
         has_keys: topic.settings.is_compacted(),
     }
 }

@@ -1,4 +1,7 @@
-//! The driver of a plan's client library: its commands, and what a run records about it.
+//! Builds and starts the driver of a plan's client library, and records what it reports.
+//!
+//! A driver is a program that runs the clients with another library than the built-in librdkafka.
+//! It runs on this machine, or at the *places* that the plan lists in `target.launch`.
 
 use anyhow::{Context, Result};
 use clients::driver::{Capability, DriverSettings, Drivers};
@@ -8,6 +11,7 @@ use inject::undo::Cleanup;
 use plan::{Client, Plan, release_numbers};
 use reports::facts::{CLIENT, DRIVERS};
 use std::collections::BTreeSet;
+use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::sync::Arc;
 use store::Store;
@@ -17,6 +21,7 @@ use suite::Settings;
 /// Builds the plan's driver, if it is a shipped one that runs on this machine. That may need the
 /// network, so it precedes entering namespaces.
 pub(crate) fn build(plan: &Plan, progress: ProgressMode) -> Result<()> {
+    // The commands are dropped, so their run id does not matter.
     commands(plan, 0, progress).map(drop)
 }
 
@@ -76,11 +81,15 @@ fn require_release(plan: &Plan, actual: &str) -> Result<(), Refused> {
     )))
 }
 
-/// A release that `--kafka` has yet to fetch has only the name of its directory.
+/// The release of a Kafka installation, by the name of its kafka-clients jar. If `--kafka` has yet
+/// to fetch the installation, only the name of its directory shows the release.
 fn release_in(home: &Path) -> Option<[u32; 3]> {
-    let jars = std::fs::read_dir(home.join("libs")).into_iter().flatten().flatten();
-    let mut names = jars.map(|jar| jar.file_name()).chain(home.file_name().map(Into::into));
-    names.find_map(|name| {
+    let mut names: Vec<OsString> = match std::fs::read_dir(home.join("libs")) {
+        Ok(jars) => jars.flatten().map(|jar| jar.file_name()).collect(),
+        Err(_) => Vec::new(),
+    };
+    names.extend(home.file_name().map(OsStr::to_os_string));
+    names.iter().find_map(|name| {
         release_numbers(
             name.to_str()?.trim_start_matches("kafka-clients-").trim_end_matches(".jar"),
         )
@@ -117,7 +126,8 @@ impl Driver {
         let processes = Drivers::start(driver_settings, directory).map_err(refused)?;
         settings.drivers = Some(processes.clone());
         let driver = Driver { processes, places: places(plan), _cleanups: cleanups };
-        require_release(plan, &driver.processes.library().1)?;
+        let (_, version) = driver.processes.library();
+        require_release(plan, &version)?;
         suite::check_driver(plan.workload.name, settings).map_err(refused)?;
         Ok(Some(driver))
     }
@@ -133,7 +143,7 @@ impl Driver {
     }
 
     /// Records the library, and where each client has run so far.
-    pub fn describe(&self, record: &mut RunRecord) {
+    pub fn add_to_record(&self, record: &mut RunRecord) {
         let placements = BTreeSet::from_iter(self.processes.placements());
         let places = self.places.iter().enumerate().map(|(index, place)| {
             let clients = placements.iter().filter(|(_, at)| *at == index);
@@ -144,9 +154,10 @@ impl Driver {
         record.versions.insert(CLIENT.into(), self.library());
     }
 
-    /// To be called when the clients have ended.
+    /// Adds the driver's failures, and what it could not check, to the record, and ends its
+    /// processes. The clients must have ended.
     pub fn finish(self, record: &mut RunRecord) {
-        self.describe(record);
+        self.add_to_record(record);
         record.driver_failures =
             self.processes.failures().iter().map(ToString::to_string).collect();
         if !self.processes.has(Capability::Reader) && !self.processes.has(Capability::Group) {

@@ -29,8 +29,9 @@ pub(crate) struct Gate {
     /// The plan and its seed.
     run: String,
     allows_repeated_failures: bool,
+    /// The run is a round of an exploration.
     pub is_round: bool,
-    /// A record that could not be written.
+    /// A quarantine that could not be written to disk. It still closes the gate for this run.
     unsaved: OnceLock<Record>,
 }
 
@@ -48,7 +49,7 @@ impl Gate {
         })
     }
 
-    /// Refuses a run on a cluster that is in quarantine, or could not be put into it.
+    /// Refuses a run if the cluster is in quarantine, or if no quarantine could be written for it.
     pub fn admit(found: &Found, request: &Request<'_>) -> Result<()> {
         let Some(gate) = Gate::for_run(found, request) else { return Ok(()) };
         gate.quarantine.require_writable()?;
@@ -64,7 +65,8 @@ impl Gate {
         Some(describe(&self.store, &self.quarantine, &record))
     }
 
-    /// Whether the action may be executed. The gate may have closed since the nemesis requested it.
+    /// Whether the action may be executed. If the gate has closed since the nemesis requested an
+    /// injection, this withdraws that fault from the nemesis.
     pub fn permits(&self, action: &Action, nemesis: &mut Nemesis, now_ms: u64) -> bool {
         if let Action::Inject { fault_id, .. } = action
             && let Some(why) = self.refusal()
@@ -85,33 +87,36 @@ impl Gate {
         }
     }
 
-    /// For each change of a fault. `nodes`: the names of the cluster's nodes.
+    /// Closes the gate if the fault's new state endangers the cluster, whose nodes are `nodes`.
     pub fn after_fault(&self, fault: &FaultRecord, nodes: &[String]) {
         if let Some((cause, what)) = danger_of_fault(fault, nodes) {
             self.close(cause, &format!("fault {} ({}) {what}", fault.id, fault.name));
         }
     }
 
-    /// For a failure that no fault explains. After a fault on a node, it may be a late effect.
+    /// Closes the gate after a failure that no fault explains, if any fault had a node as its
+    /// target: the failure may be a late effect of that fault.
     pub fn after_failure(&self, what: &str, faults: &[FaultRecord], nodes: &[String]) {
         if faults.iter().flat_map(|fault| &fault.nodes).any(|target| nodes.contains(target)) {
             self.close(Cause::UnexpectedEffect, what);
         }
     }
 
-    /// For a run that has injected faults, when the time for the recovery is over.
+    /// Closes the gate if the cluster has not recovered in time from the run's faults.
     pub fn after_healing(&self, has_recovered: bool) {
         if !has_recovered {
             self.close(Cause::NotRecovered, "not every node and partition was seen to recover");
         }
     }
 
+    /// Closes the gate if a promise was broken, or after an alarming loss of records.
     pub fn after_verdict(&self, facts: &Facts) {
         self.after_rulings(facts.verdict.verdict, &facts.loss_context.rulings);
     }
 
     fn after_rulings(&self, verdict: VerdictKind, losses: &[(VerdictKind, String)]) {
-        // A comparison loses records on purpose. A round has the settings of real topics.
+        // A loss that the settings allow is expected in a comparison, which provokes it. It is
+        // alarming in a round, which has the settings of real topics.
         let is_alarming = |(ruling, _): &(VerdictKind, String)| {
             self.is_round || *ruling != VerdictKind::NotPromised
         };
@@ -125,19 +130,20 @@ impl Gate {
 
 /// What the quarantine means, and the command that lifts it.
 pub fn describe(store: &Store, quarantine: &Quarantine, record: &Record) -> String {
-    let out = match store.outermost_root().to_string_lossy().as_ref() {
+    let store_option = match store.outermost_root().to_string_lossy().as_ref() {
         "store" => String::new(),
         root => format!(" --store {}", plan::shell::quoted(root)),
     };
     format!(
         "the cluster is in quarantine, and gets no further fault: {}; check it, and then run \
-         `highwater doctor --lift-quarantine={}{out}`",
+         `highwater doctor --lift-quarantine={}{store_option}`",
         record.because,
         quarantine.name()
     )
 }
 
-/// Faults on the run's own topics and clients endanger nothing else.
+/// The cause for a quarantine, with its text, if the fault's state gives one. Only faults on nodes
+/// can: those on the run's own topics and clients endanger nothing else.
 fn danger_of_fault(fault: &FaultRecord, nodes: &[String]) -> Option<(Cause, String)> {
     if !fault.nodes.iter().any(|node| nodes.contains(node)) {
         return None;

@@ -14,7 +14,7 @@ use crate::variant::Variant;
 use anyhow::Result;
 use model::verdict::VerdictKind;
 
-/// The clusters of a run, with whatever else it starts.
+/// The clusters of a run, with whatever else it starts. [`complete`] calls the methods in order.
 pub trait Clusters {
     /// The stages load, faults, heal and read.
     fn record(
@@ -53,7 +53,8 @@ pub fn complete(
 
     let needs_data = match &judged {
         Ok(all) => all.iter().any(|judged| judged.facts.verdict.verdict == VerdictKind::Broken),
-        // A run that failed earlier may have filled the disk, so that the next one would fail too.
+        // If the recording failed, the data is deleted: it may have filled the disk, so that the
+        // next run would fail too.
         Err(_) => is_recorded,
     };
     let removal = clusters.remove(request.keep_data || needs_data);

@@ -28,10 +28,13 @@ pub enum Milestone {
 #[derive(Default)]
 struct Shared {
     reached: BTreeMap<ClusterName, Milestone>,
-    ended: Option<String>,
+    /// Why the faults of all parties end early.
+    why_ended: Option<String>,
+    /// A party has settled without having recovered.
     has_unrecovered: bool,
 }
 
+/// One cluster, or the mirror. If it is dropped before it has settled, the faults of all end.
 pub struct Party {
     pub cluster: ClusterName,
     /// The drill, if this party's nemesis causes its outage.
@@ -45,6 +48,7 @@ impl Party {
         Party::joining(Arc::default(), ClusterName::A)
     }
 
+    /// Creates a further party that is in step with this one.
     pub fn add(&self, cluster: ClusterName) -> Party {
         Party::joining(self.shared.clone(), cluster)
     }
@@ -63,6 +67,7 @@ impl Party {
         self.shared().reached.values().all(|reached| *reached >= milestone)
     }
 
+    /// Reaches [`Milestone::Settled`], and records whether this party has recovered.
     pub fn settle(&self, has_recovered: bool) {
         self.shared().has_unrecovered |= !has_recovered;
         self.reach(Milestone::Settled);
@@ -74,23 +79,23 @@ impl Party {
 
     /// Ends the faults of all parties. The first reason counts.
     pub fn end(&self, why: &str) {
-        self.shared().ended.get_or_insert_with(|| match self.cluster {
+        self.shared().why_ended.get_or_insert_with(|| match self.cluster {
             ClusterName::Mirror => why.to_string(),
             site => format!("cluster {}: {why}", site.as_str()),
         });
     }
 
-    pub fn ended(&self) -> Option<String> {
-        self.shared().ended.clone()
+    pub fn why_ended(&self) -> Option<String> {
+        self.shared().why_ended.clone()
     }
 
-    /// To be called before the actions of the nemesis are executed. A drill that fails ends the
-    /// run, which then cannot hold.
+    /// Advances the failover drill, if this party has it. Call it before the nemesis's actions are
+    /// executed. A drill that fails ends the run, whose verdict then cannot be `held`.
     pub fn advance_drill(&mut self, now_ms: u64, nemesis: &mut Nemesis, progress: &Progress) {
         let Some(failover) = &mut self.failover else { return };
         if let Some(why) = failover.advance(now_ms, nemesis, progress) {
             progress.event(&format!("ending the run: {why}"));
-            self.shared().ended.get_or_insert(why);
+            self.shared().why_ended.get_or_insert(why);
         }
     }
 
@@ -121,9 +126,9 @@ mod tests {
         let a = Party::first();
         let b = a.add(ClusterName::B);
         a.settle(true);
-        assert!(!a.have_all_reached(Milestone::Running) && a.ended().is_none());
+        assert!(!a.have_all_reached(Milestone::Running) && a.why_ended().is_none());
         drop(b);
-        assert!(a.ended().is_some_and(|why| why.starts_with("cluster B: ")));
+        assert!(a.why_ended().is_some_and(|why| why.starts_with("cluster B: ")));
         assert!(a.have_all_reached(Milestone::Settled) && !a.have_all_recovered());
     }
 }

@@ -54,8 +54,12 @@ impl Clusters for MirroredClusters<'_> {
         let mut party_a = Party::first();
         let party_b = party_a.add(ClusterName::B);
         let mut mirror_party = party_a.add(ClusterName::Mirror);
-        mirror.start([&loads[0][0], &loads[1][0]], testbeds, control)?;
+        // Each cluster has a single variant.
+        let (loads_a, loads_b) = (&loads[0], &loads[1]);
+        mirror.start([&loads_a[0], &loads_b[0]], testbeds, control)?;
         if control.mode == Mode::Run {
+            // A local cluster A is killed by its own nemesis. An external one is not harmed: at
+            // most, the workers' nemesis cuts the mirror off from it.
             let party = if testbeds[0].is_external { &mut mirror_party } else { &mut party_a };
             party.failover = mirror.failover();
         }
@@ -73,12 +77,13 @@ impl Clusters for MirroredClusters<'_> {
         });
         let mut recorded = recorded?;
         let failure = match mirrored {
+            Ok(()) => None,
             Err(refusal) if !mirror.has_copied => return Err(refusal),
-            // The clusters still get their verdicts.
-            result => result.err().map(|error| format!("cannot watch the mirror: {error:#}")),
+            // Faults may have been injected, so the clusters still get their verdicts.
+            Err(error) => Some(format!("cannot watch the mirror: {error:#}")),
         };
         recorded[0].amend(|record| {
-            mirror.describe(record);
+            mirror.add_to_record(record);
             record.interrupted = record.interrupted.take().or(failure);
         })?;
         Ok(recorded)
@@ -117,7 +122,8 @@ impl Clusters for MirroredClusters<'_> {
         let workers = Removal { left_behind: self.left_behind, ..Removal::default() };
         let [removal_a, removal_b] = self.testbeds.map(|testbed| testbed.remove(keeps_data));
         let mut removal = workers.and(removal_a).and(removal_b);
-        // The user's mirror would create a copy again while its source exists.
+        // The copies are removed last: a user's mirror creates them again while their sources
+        // exist.
         removal.left_behind.extend(self.mirror.remove_copies());
         removal
     }

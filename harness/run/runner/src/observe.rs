@@ -1,4 +1,4 @@
-//! What watches the cluster from the start of the load on, each in threads of its own.
+//! Watches the cluster from the start of the load on. Each module polls in threads of its own.
 
 mod cluster_log;
 mod describe_probe;
@@ -35,6 +35,7 @@ pub struct Monitors {
 pub struct MetricsGaps {
     /// Why there are no metrics, and how to get them.
     pub missing: Option<String>,
+    /// Why the file is incomplete.
     pub warning: Option<String>,
 }
 
@@ -60,8 +61,10 @@ impl Monitors {
 
     pub fn stop(self, variants: &[ActiveVariant]) -> Result<MetricsGaps> {
         drop((self.retention, self.settings, self.tiers));
-        let missing = self.metrics.as_ref().err().cloned();
-        let error = self.metrics.ok().and_then(metrics::Collection::stop);
+        let (missing, error) = match self.metrics {
+            Ok(collection) => (None, collection.stop()),
+            Err(why) => (Some(why), None),
+        };
         for other in &variants[1..] {
             other.directory.link(FILE, &variants[0].directory)?;
         }

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 
-/// Times in clock ticks.
+/// How long the processors and this process's threads have run, in clock ticks.
 pub struct ProcessorTimes {
-    /// Of all processors, since the start of the machine.
+    /// The busy and idle time of all processors, since the start of the machine.
     total: u64,
     idle: u64,
     processors: usize,
@@ -16,8 +16,8 @@ pub struct ProcessorTimes {
 }
 
 impl ProcessorTimes {
-    /// `None`: this system does not report them, or only for more processors than this process may
-    /// use, as in a container with a quota.
+    /// Reads the current times. `None`: this system does not report them, or only for more
+    /// processors than this process may use, as in a container with a quota.
     pub fn now() -> Option<ProcessorTimes> {
         let mut times = ProcessorTimes::parse(&fs::read_to_string("/proc/stat").ok()?)?;
         for thread in fs::read_dir("/proc/self/task").ok()?.flatten() {

@@ -24,11 +24,13 @@ pub struct Recorder {
     pub obstacles: Obstacles,
     clock: Clock,
     inner: Mutex<Inner>,
+    /// Whether `Inner::error` is set. It can be read without the lock.
     failed: AtomicBool,
 }
 
 struct Inner {
     encoder: Encoder,
+    /// Complete blocks that are not written to the file yet.
     encoded: Vec<u8>,
     file: File,
     /// Wakes the [`Tail`]. `None` after the end of the run.
@@ -76,9 +78,12 @@ impl Recorder {
         };
         let (inner, failed) = (Mutex::new(inner), AtomicBool::new(false));
         let recorder = Arc::new(Recorder { obstacles: Obstacles::default(), clock, inner, failed });
+        // The check blocks while a write holds the lock, and is removed when it returns false.
         let checked = Arc::downgrade(&recorder);
         running_time::add_check(move || {
-            checked.upgrade().map(|recorder| drop(recorder.lock())).is_some()
+            let Some(recorder) = checked.upgrade() else { return false };
+            drop(recorder.lock());
+            true
         });
         Ok((recorder, tail))
     }
@@ -138,13 +143,13 @@ impl History for Recorder {
         }
         for event in events {
             self.obstacles.add_event(&event);
-            // The first event of a file describes its run.
+            // No pause may precede `Event::Run`, which has to be the first event of the file.
             if running_time::pause_count() > inner.pauses && !matches!(event, Event::Run { .. }) {
                 self.record_pauses(inner);
             }
             inner.encoder.append(&time, &event, &mut inner.encoded);
         }
-        // Readers do not commit. This bounds the memory.
+        // Consumers never call `commit`, so their events would otherwise pile up in memory.
         self.write_blocks(inner);
     }
 

@@ -11,7 +11,8 @@ use reports::formatting::{grouped, percent};
 use store::Store;
 use targets::external::Line;
 
-/// Returns the warnings, and whether the plan can run. `name`: what the last line is about.
+/// Rehearses the plans. Returns lines with the warnings, and a last one, labelled `name`, that says
+/// whether they can run. The rehearsal's files are deleted unless a promise was broken.
 pub fn rehearse(name: &str, request: Request<'_>, paired: &[Plan]) -> Vec<Line> {
     let directory = request.store.root().join(format!(".rehearsal-{}", request.seed));
     let store = Store::at(&directory).inside(request.store);
@@ -30,7 +31,7 @@ pub fn rehearse(name: &str, request: Request<'_>, paired: &[Plan]) -> Vec<Line> 
         // What cannot be deleted only takes space.
         let _ = std::fs::remove_dir_all(directory);
     }
-    lines.push((name.to_string(), result.map_err(|why| without_directory(&why))));
+    lines.push((name.to_string(), result.map_err(|why| without_deleted_logs(&why))));
     lines
 }
 
@@ -61,16 +62,17 @@ pub fn check_client(plan: &Plan, store: &Store) -> anyhow::Result<String> {
     let (logs, run) = (tempfile::tempdir()?, running_time::wall_ms() as u64);
     let driver =
         Driver::start(plan, run, &mut settings(plan), logs.path(), store).map_err(|error| {
-            console::Refused::could_not_run(without_directory(&format!("{error:#}")))
+            console::Refused::could_not_run(without_deleted_logs(&format!("{error:#}")))
         })?;
     Ok(driver.map_or_else(clients::library, |driver| driver.library()))
 }
 
-/// The logs to which the failure of a driver refers are deleted.
-fn without_directory(message: &str) -> String {
+/// Rewrites a driver's failure so that it does not refer to logs that are deleted by now.
+fn without_deleted_logs(message: &str) -> String {
     message.replace(".log in the run directory", ".log after `highwater run` with these options")
 }
 
+/// The sentence that the plan can run, or the problems that prevent it, one in each line.
 fn outcome(finished: &Finished) -> Result<String, String> {
     let verdict = &finished.facts.verdict;
     let mut problems = finished.left_behind.clone();

@@ -30,10 +30,10 @@ pub struct Request<'a> {
     pub allows_repeated_failures: bool,
 }
 
-/// The part of a request that the explorer needs.
+/// The part of a request that the explorer needs, if the run is a round of an exploration.
 #[derive(Clone, Copy)]
 pub struct Round<'a> {
-    /// Before its topic is named after the run.
+    /// The plan as it was requested, before its topic is named after the run.
     pub plan: &'a Plan,
     pub guidance: Guidance<'a>,
 }
@@ -47,7 +47,7 @@ pub struct Finished {
     /// What could not be removed from the cluster, and why.
     pub left_behind: Vec<String>,
     pub stop: Option<Stop>,
-    /// Of a round of an exploration whose fault phase has begun.
+    /// What a round of an exploration has reached, if its fault phase has begun.
     pub explored: Option<Explored>,
 }
 

@@ -27,10 +27,12 @@ use targets::{Found, reuse};
 #[derive(Default)]
 pub struct ReusedCluster(Option<Kept>);
 
+/// The cluster that is kept from run to run.
 struct Kept {
     testbed: Testbed,
     /// The plan for which it was started.
     plan: Plan,
+    /// The number of runs that have ended on it.
     runs: u32,
     files: NodeFiles,
 }
@@ -52,11 +54,11 @@ impl ReusedCluster {
     /// # Errors
     /// As for [`crate::run()`], or the undo records of the former cluster cannot be removed.
     pub fn run(&mut self, request: Request<'_>) -> Result<Finished> {
-        let is_alone = !can_share(request.plan) || request.namespaces.is_some();
-        if is_alone || !self.serves(request.plan) {
+        let needs_own_cluster = !can_share(request.plan) || request.namespaces.is_some();
+        if needs_own_cluster || !self.serves(request.plan) {
             self.stop()?;
         }
-        if is_alone {
+        if needs_own_cluster {
             return crate::run(request);
         }
         let mut plan = request.plan.clone();
@@ -78,7 +80,8 @@ impl ReusedCluster {
     fn stop(&mut self) -> Result<()> {
         let Some(Kept { mut testbed, files, .. }) = self.0.take() else { return Ok(()) };
         testbed.cluster.stop(Duration::ZERO);
-        let undone = testbed.remove(false).into_result();
+        let keeps_data = false;
+        let undone = testbed.remove(keeps_data).into_result();
         files.delete();
         undone
     }
@@ -129,10 +132,10 @@ impl Clusters for Borrowed<'_> {
 
     fn remove(self, keeps_data: bool) -> Removal {
         let Borrowed { owner, plan, run } = self;
-        let ended = owner.0.take_if(|kept| keeps_data || !kept.prepare_for_next_run(plan));
-        // Only a note, because a broken promise must reach the caller.
-        if let Some(ended) = ended
-            && let Err(error) = ended.remove_after(&run, keeps_data)
+        let unusable = owner.0.take_if(|kept| keeps_data || !kept.prepare_for_next_run(plan));
+        // An error is only printed, because a broken promise must reach the caller.
+        if let Some(kept) = unusable
+            && let Err(error) = kept.remove_after(&run, keeps_data)
         {
             console::note!("{error:#}");
         }
@@ -150,7 +153,7 @@ impl Kept {
         Ok(Kept { testbed, plan, runs: 0, files })
     }
 
-    /// Stops the cluster unless another run can use it.
+    /// Judges the run, and stops the cluster unless another run can use it.
     fn judge(
         &mut self,
         mut variant: RecordedVariant,
@@ -184,6 +187,7 @@ impl Kept {
         !testbed.is_stopped && reuse::delete_topics(last, &testbed.cluster.bootstrap()).is_ok()
     }
 
+    /// Removes the cluster after its last run, which gets the nodes' logs and perhaps their data.
     fn remove_after(mut self, run: &RunDir, keeps_data: bool) -> Result<()> {
         self.testbed.stop_nodes();
         let undone = self.testbed.remove(keeps_data).into_result();

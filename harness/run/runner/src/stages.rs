@@ -56,7 +56,7 @@ pub fn under_load(
     for (node, status) in exited {
         let because = faults::unexplained_exit(&node, "after the faults", &status);
         control.progress.event(&because);
-        injected.iter_mut().for_each(|injected| injected.node_failed(&node, &because));
+        injected.iter_mut().for_each(|variant| variant.add_failed_node(&node, &because));
     }
 
     let metrics = monitors.stop(&loads)?;

@@ -19,9 +19,10 @@ pub struct Testbed {
     pub cluster: Box<dyn Cluster>,
     /// Whether the cluster was running before the run.
     pub is_external: bool,
-    /// Of an external cluster.
+    /// Only an external cluster has a gate.
     pub gate: Option<Gate>,
     pub is_stopped: bool,
+    /// The name of the cluster's software, such as `Apache Kafka 4.3.1`.
     pub software: String,
     pub versions: BTreeMap<String, String>,
     pub undo: UndoLog,
@@ -32,7 +33,7 @@ pub struct Testbed {
 }
 
 impl Testbed {
-    /// The cluster is not running yet. `plans`: each with the number of its run.
+    /// Prepares the cluster, but does not start it. `plans` has each plan with its run id.
     pub fn create(
         found: Found,
         request: &mut Request<'_>,
@@ -87,7 +88,7 @@ impl Testbed {
 /// What remains after the removal of clusters.
 #[derive(Default)]
 pub struct Removal {
-    /// Those of external clusters, which may be in quarantine now.
+    /// The gates of the external clusters, which may be in quarantine now.
     pub gates: Vec<Gate>,
     /// What could not be removed from the clusters, and why.
     pub left_behind: Vec<String>,

@@ -31,7 +31,7 @@ pub struct Variant {
 
 pub struct ActiveVariant {
     pub directory: RunDir,
-    /// As it was when the load began. Later stages return what they add to it.
+    /// `run.json` as it was when the load began. Later stages return what they add to it.
     pub record: RunRecord,
     pub workload: Box<dyn Workload>,
     pub context: Context,
@@ -44,7 +44,7 @@ pub struct ActiveVariant {
     pub driver: Option<Driver>,
 }
 
-/// The checker and the measurement have received all of its events.
+/// A variant whose history is complete. The checker and the measurement have received all events.
 pub struct FinishedHistory {
     pub directory: RunDir,
     pub record: RunRecord,
@@ -68,7 +68,7 @@ impl ActiveVariant {
         self.context.topics.iter().map(|topic| topic.name.clone()).collect()
     }
 
-    /// If so, its load says nothing about the cluster any more.
+    /// Whether its driver has failed. Then its load says nothing about the cluster any more.
     pub fn has_failed_driver(&self) -> bool {
         self.driver.as_ref().is_some_and(Driver::has_failed)
     }

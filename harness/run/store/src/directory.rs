@@ -35,7 +35,8 @@ pub fn program_log(instance: u32) -> String {
 #[derive(Clone, Debug)]
 pub struct Store {
     root: PathBuf,
-    /// The root of the store that the user has named.
+    /// The root of the store that the user has named. It differs from `root` if a command keeps its
+    /// runs in a store of their own, see [`Store::inside`].
     outermost: PathBuf,
 }
 
@@ -77,7 +78,7 @@ impl Store {
         fs::create_dir_all(&parent).with_context(|| {
             format!("cannot create {}; choose a writable directory with --store", parent.display())
         })?;
-        let path = unused(&parent, &name);
+        let path = unused_path(&parent, &name);
         fs::create_dir(&path)
             .with_context(|| format!("cannot create the run directory {}", path.display()))?;
         let run = RunDir { path };
@@ -101,15 +102,15 @@ impl Store {
 }
 
 fn subdirectories(parent: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(parent).into_iter().flatten().flatten();
-    let paths = entries.map(|entry| entry.path());
+    let Ok(entries) = fs::read_dir(parent) else { return Vec::new() };
+    let paths = entries.flatten().map(|entry| entry.path());
     let mut found = Vec::from_iter(paths.filter(|path| path.is_dir() && !path.is_symlink()));
     found.sort();
     found
 }
 
 /// `name`, or `name-2`, `name-3`, … if runs of the same second have used it.
-fn unused(parent: &Path, name: &str) -> PathBuf {
+fn unused_path(parent: &Path, name: &str) -> PathBuf {
     let numbered = |number: u32| match number {
         1 => parent.join(name),
         _ => parent.join(format!("{name}-{number}")),

@@ -14,7 +14,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 
 const PIECE_BYTES: usize = 1 << 20;
-/// Some editors begin a file in UTF-8 with it.
+/// Some editors write these bytes at the start of a file in UTF-8.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// How a history is encoded in a file.
@@ -50,7 +50,7 @@ impl Format {
         if first.starts_with(&MAGIC) {
             return Ok(Format::Binary);
         }
-        if let Some(remedy) = unreadable(first) {
+        if let Some(remedy) = why_unreadable(first) {
             bail!("{} is {remedy}", path.display());
         }
         if let Some(format) = Format::from_extension(path) {
@@ -59,6 +59,7 @@ impl Format {
         let text = first.strip_prefix(BYTE_ORDER_MARK).unwrap_or(first).trim_ascii_start();
         let after = text.get(1..).unwrap_or_default().trim_ascii_start();
         Ok(match text.first() {
+            // A JSON object begins with a quoted key, and a map of Jepsen with a keyword.
             Some(b'{') if after.starts_with(b"\"") => Format::JsonLines,
             Some(b'{' | b'[' | b'(' | b';' | b'#') => Format::Edn,
             _ => Format::Binary,
@@ -67,7 +68,7 @@ impl Format {
 }
 
 /// Recognises formats that cannot be read, and says what to do. `None`: it is none of them.
-fn unreadable(first: &[u8]) -> Option<&'static str> {
+fn why_unreadable(first: &[u8]) -> Option<&'static str> {
     const FORMATS: [(&[u8], &str); 8] = [
         (b"\x1f\x8b", "compressed: decompress it with `gunzip`"),
         (b"\x28\xb5\x2f\xfd", "compressed: decompress it with `unzstd`"),
@@ -81,11 +82,11 @@ fn unreadable(first: &[u8]) -> Option<&'static str> {
     if let Some((_, remedy)) = FORMATS.iter().find(|(magic, _)| first.starts_with(magic)) {
         return Some(remedy);
     }
-    // Without a byte order mark.
+    // UTF-16 without a byte order mark: every second byte of ASCII text is 0.
     if matches!(first, [_, 0, _, 0, ..] | [0, _, 0, _, ..]) {
         return Some("text in UTF-16: convert it with `iconv -f UTF-16LE -t UTF-8`");
     }
-    // `0	:invoke	:send	[[:send 0 1]]`
+    // A line of Jepsen's history.txt has columns with tabs: `0	:invoke	:send	[[:send 0 1]]`
     let line = first.split(|byte| *byte == b'\n').next()?;
     let column = line.split(|byte| *byte == b'\t').nth(1)?.trim_ascii();
     let stages: [&[u8]; 4] = [b":invoke", b":ok", b":fail", b":info"];
@@ -95,7 +96,7 @@ fn unreadable(first: &[u8]) -> Option<&'static str> {
     )
 }
 
-/// What to check instead of a directory of another tool; `None`: it is none.
+/// If the directory is a run of Jepsen, says which file the user should check instead.
 pub fn instead_of_directory(path: &Path) -> Option<String> {
     let has = |name: &str| path.join(name).is_file();
     let shown = path.display();
@@ -133,8 +134,8 @@ pub fn events(
     take: impl FnMut(Time, Event) -> Result<()>,
 ) -> Result<Option<String>> {
     match format {
-        Format::Binary => binary(path, take),
-        Format::JsonLines => json_lines(path, take),
+        Format::Binary => read_binary(path, take),
+        Format::JsonLines => read_json_lines(path, take),
         Format::Edn => bail!("{} contains operations instead of events", path.display()),
     }
 }
@@ -149,7 +150,7 @@ pub fn holds_operations(path: &Path, format: Format) -> Result<bool> {
         Format::Edn => return Ok(true),
         Format::Binary => {
             let mut decoder = Decoder::new();
-            pieces(path, |piece| {
+            read_in_pieces(path, |piece| {
                 decoder.feed(piece);
                 // The next reader of the file reports errors.
                 first = decoder.next().unwrap_or_default();
@@ -166,7 +167,7 @@ pub fn holds_operations(path: &Path, format: Format) -> Result<bool> {
 }
 
 /// Passes the content of a file to `take` in pieces, until it returns false.
-fn pieces(path: &Path, mut take: impl FnMut(&[u8]) -> Result<bool>) -> Result<()> {
+fn read_in_pieces(path: &Path, mut take: impl FnMut(&[u8]) -> Result<bool>) -> Result<()> {
     let mut file = open(path)?;
     let mut buffer = vec![0; PIECE_BYTES];
     loop {
@@ -180,7 +181,10 @@ fn pieces(path: &Path, mut take: impl FnMut(&[u8]) -> Result<bool>) -> Result<()
     }
 }
 
-fn binary(path: &Path, mut take: impl FnMut(Time, Event) -> Result<()>) -> Result<Option<String>> {
+fn read_binary(
+    path: &Path,
+    mut take: impl FnMut(Time, Event) -> Result<()>,
+) -> Result<Option<String>> {
     let mut decoder = Decoder::new();
     let mut events = 0u64;
     let explain = |error| match error {
@@ -189,7 +193,7 @@ fn binary(path: &Path, mut take: impl FnMut(Time, Event) -> Result<()>) -> Resul
         }
         error => anyhow!(error).context(format!("cannot read {}", path.display())),
     };
-    pieces(path, |piece| {
+    read_in_pieces(path, |piece| {
         decoder.feed(piece);
         while let Some((time, event)) = decoder.next().map_err(explain)? {
             events += 1;
@@ -206,7 +210,7 @@ fn binary(path: &Path, mut take: impl FnMut(Time, Event) -> Result<()>) -> Resul
     })
 }
 
-fn json_lines(
+fn read_json_lines(
     path: &Path,
     mut take: impl FnMut(Time, Event) -> Result<()>,
 ) -> Result<Option<String>> {
@@ -254,19 +258,19 @@ pub fn operations(
     mut take: impl FnMut(&Operation, &Names, u64) -> Result<()>,
 ) -> Result<(Option<String>, Names)> {
     if format == Format::Edn {
-        return edn(path, take);
+        return read_edn(path, take);
     }
     let (mut embedded, mut operation) = (EmbeddedOperations::new(), Operation::default());
     let mut number = 0;
-    let cut = events(path, format, |_, event| {
+    let why_truncated = events(path, format, |_, event| {
         number += 1;
         embedded.read(&event, &mut operation).with_context(|| path.display().to_string())?;
         take(&operation, embedded.names(), number)
     })?;
-    Ok((cut, embedded.into_names()))
+    Ok((why_truncated, embedded.into_names()))
 }
 
-fn edn(
+fn read_edn(
     path: &Path,
     mut take: impl FnMut(&Operation, &Names, u64) -> Result<()>,
 ) -> Result<(Option<String>, Names)> {
@@ -275,8 +279,9 @@ fn edn(
     let mut count = 0u64;
     let not_edn = || format!("{} is not an EDN history", path.display());
     let mut is_first = true;
-    pieces(path, |piece| {
-        let mark = if std::mem::take(&mut is_first) { BYTE_ORDER_MARK } else { &[] };
+    read_in_pieces(path, |piece| {
+        let mark = if is_first { BYTE_ORDER_MARK } else { &[] };
+        is_first = false;
         reader.feed(piece.strip_prefix(mark).unwrap_or(piece));
         while reader.next(&mut operation).with_context(not_edn)? {
             count += 1;
@@ -285,12 +290,12 @@ fn edn(
         }
         Ok(true)
     })?;
-    let cut = match reader.finish().with_context(not_edn)? {
+    let why_truncated = match reader.finish().with_context(not_edn)? {
         edn::FileEnd::Complete if count == 0 => Some(format!("{} is empty", path.display())),
         edn::FileEnd::Complete => None,
         edn::FileEnd::Truncated { line, because, .. } => {
             Some(format!("{} is truncated at line {line}: {because}", path.display()))
         }
     };
-    Ok((cut, reader.into_names()))
+    Ok((why_truncated, reader.into_names()))
 }

@@ -50,9 +50,10 @@ impl Quarantine {
         Quarantine { name, directory: store.outermost_root().join(DIRECTORY) }
     }
 
-    /// Those that have a file, for a listing.
+    /// The quarantines that have a file, ordered by name.
     pub fn all(store: &Store) -> Vec<Quarantine> {
-        let entries = fs::read_dir(store.outermost_root().join(DIRECTORY)).into_iter().flatten();
+        let directory = store.outermost_root().join(DIRECTORY);
+        let Ok(entries) = fs::read_dir(directory) else { return Vec::new() };
         let mut files = Vec::from_iter(entries.flatten().map(|entry| entry.file_name()));
         files.sort();
         let names = files.iter().filter_map(|file| file.to_str()?.strip_suffix(EXTENSION));
@@ -90,8 +91,8 @@ impl Quarantine {
         })
     }
 
-    /// Writes the record to disk. The first one stays, but any other cause replaces a broken
-    /// promise, which the user may allow to recur.
+    /// Writes the record to disk, unless there is one already. Only the record of a broken promise
+    /// is replaced, by one with another cause, because the user may allow faults despite it.
     ///
     /// # Errors
     /// The record cannot be written or synced.

@@ -58,6 +58,7 @@ fn around(text: &str, center_wall_ms: i64) -> Vec<String> {
     lines
 }
 
+/// A time as it begins a line of a node's log: `2026-11-21T07:34:00.123Z`.
 fn stamp(wall_ms: i64) -> String {
     let date = reports::formatting::date(wall_ms);
     let (day, time) = (date.get(..10).unwrap_or_default(), date.get(11..19).unwrap_or_default());

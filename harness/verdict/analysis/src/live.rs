@@ -13,7 +13,7 @@ use anyhow::{Context, Result, bail};
 use checker::Checker;
 use model::finding::Kind;
 use model::history::codec::{BLOCK_BYTES_TARGET, Decoder, FileEnd};
-use model::history::{Ending, Event, Outcome, TOPIC, Time, TopicRef};
+use model::history::{Ending, Event, Outcome, RecordId, TOPIC, Time, TopicRef};
 use std::io::Read;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -28,7 +28,7 @@ pub struct Counters {
     pub fail: AtomicU64,
     pub info: AtomicU64,
     pub polled: AtomicU64,
-    /// Transactions.
+    /// Aborted transactions.
     pub aborted: AtomicU64,
     /// [`Checker::all_written_since_ms`], or 0.
     pub all_written_since_ms: AtomicU64,
@@ -73,7 +73,7 @@ impl Counters {
         }
     }
 
-    /// Those of the load's first topic since the last call.
+    /// Returns the truncations of the load's first topic that were noticed since the last call.
     pub fn take_truncations(&self) -> Vec<Truncation> {
         std::mem::take(&mut self.truncations.lock().expect("no holder of this lock panics"))
     }
@@ -95,8 +95,8 @@ impl Counters {
         each.all(|(acknowledged, offered)| !is_zero(acknowledged) || is_zero(offered))
     }
 
-    /// Whether a load that has worked still lacks a write to some partition after this time, or an
-    /// aborted transaction.
+    /// Whether the load still lacks evidence: a write to each partition after `since_ms`, or with
+    /// `needs_abort` an aborted transaction. It is false for a load without any successful send.
     pub fn awaits_writes(&self, since_ms: u64, needs_abort: bool) -> bool {
         let value = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let has_evidence = value(&self.all_written_since_ms) > since_ms
@@ -131,8 +131,8 @@ impl LiveAnalysis {
             counters: counters.clone(),
             checker,
             measure,
-            loaded: vec![TOPIC],
-            name: None,
+            load_topics: vec![TOPIC],
+            load_topic_name: None,
             open: OpenSends::default(),
             positions: Positions::default(),
         };
@@ -159,14 +159,16 @@ impl LiveAnalysis {
     }
 }
 
+/// The state of the thread.
 struct State {
     counters: Arc<Counters>,
     checker: Checker,
     measure: Measure,
     /// The load's topic, and the topics that replaced it under its name.
-    loaded: Vec<TopicRef>,
-    name: Option<String>,
-    /// The partition of each send in flight to the load's topic.
+    load_topics: Vec<TopicRef>,
+    load_topic_name: Option<String>,
+    /// For each send in flight to these topics: its partition, and that partition's position when
+    /// the send began.
     open: OpenSends<(u32, Position)>,
     positions: Positions,
 }
@@ -207,49 +209,24 @@ impl State {
     }
 
     fn count(&mut self, event: &Event) {
-        let add = |counter: &AtomicU64, count: u64| {
-            counter.fetch_add(count, Ordering::Relaxed);
-        };
         match event {
             Event::Topic { topic, name, .. } => {
                 if *topic == TOPIC {
-                    self.name = Some(name.clone());
-                } else if self.name.as_ref() == Some(name) {
-                    self.loaded.push(*topic);
+                    self.load_topic_name = Some(name.clone());
+                } else if self.load_topic_name.as_ref() == Some(name) {
+                    self.load_topics.push(*topic);
                 }
             }
             Event::Send { id, log, .. } => {
                 add(&self.counters.sent, 1);
-                if self.loaded.contains(&log.topic) {
+                if self.load_topics.contains(&log.topic) {
                     self.open.insert(*id, (log.partition, self.positions.get(log.partition)));
                     if let Some(counter) = self.counters.offered.get(log.partition as usize) {
                         add(counter, 1);
                     }
                 }
             }
-            Event::Sent { id, outcome, .. } => {
-                let sent = self.open.remove(id);
-                if let (Some((partition, at_send)), Outcome::Ok { offset: Some(offset) }) =
-                    (sent, outcome)
-                    && let Some(lost) = self.positions.acknowledged(partition, *offset, at_send)
-                {
-                    self.counters
-                        .truncations
-                        .lock()
-                        .expect("no holder of this lock panics")
-                        .push(lost);
-                }
-                match outcome {
-                    Outcome::Fail => return add(&self.counters.fail, 1),
-                    Outcome::Info => return add(&self.counters.info, 1),
-                    Outcome::Ok { .. } | Outcome::Unacknowledged => add(&self.counters.ok, 1),
-                }
-                if let Some((partition, _)) = sent
-                    && let Some(counter) = self.counters.acknowledged.get(partition as usize)
-                {
-                    add(counter, 1);
-                }
-            }
+            Event::Sent { id, outcome, .. } => self.count_outcome(id, *outcome),
             Event::TransactionEnded { ending: Ending::Aborted, .. } => {
                 add(&self.counters.aborted, 1)
             }
@@ -257,4 +234,31 @@ impl State {
             _ => {}
         }
     }
+
+    fn count_outcome(&mut self, id: &RecordId, outcome: Outcome) {
+        let counters = &self.counters;
+        let send = self.open.remove(id);
+        if let Some((partition, at_send)) = send
+            && let Outcome::Ok { offset: Some(offset) } = outcome
+            && let Some(truncation) = self.positions.acknowledge(partition, offset, at_send)
+        {
+            counters.truncations.lock().expect("no holder of this lock panics").push(truncation);
+        }
+        match outcome {
+            Outcome::Fail => add(&counters.fail, 1),
+            Outcome::Info => add(&counters.info, 1),
+            Outcome::Ok { .. } | Outcome::Unacknowledged => {
+                add(&counters.ok, 1);
+                if let Some((partition, _)) = send
+                    && let Some(counter) = counters.acknowledged.get(partition as usize)
+                {
+                    add(counter, 1);
+                }
+            }
+        }
+    }
+}
+
+fn add(counter: &AtomicU64, count: u64) {
+    counter.fetch_add(count, Ordering::Relaxed);
 }

@@ -27,9 +27,10 @@ use wire::metadata::MetadataRecord;
 /// The file in the run directory.
 pub const FILE: &str = "forensics.json";
 
-/// Logs that are read, those with the most lost records first. Reading one takes time in proportion
-/// to its length.
+/// The most logs that are read, those with the most lost records first. Reading one takes time in
+/// proportion to its length.
 const LOGS_MAX: usize = 50;
+/// The most explanations that are kept. A biography tells what happened to a group of lost records.
 const BIOGRAPHIES_MAX: usize = 100;
 /// The file in a node's directory with its log.
 const NODE_LOG: &str = "broker.log";
@@ -57,21 +58,22 @@ pub fn explain(
 ) -> Forensics {
     let mut files = NodeFiles::new(run, facts, data_dir);
     let logs = lossy_logs(losses);
-    let mut metadata = files.metadata(&logs);
-    let mut node_events = files.node_events(&logs);
+    let mut metadata = files.read_metadata(&logs);
+    let mut node_events = files.read_node_events(&logs);
     let brokers = losses.brokers.iter().map(|(name, id)| (*id, name.clone())).collect();
     let mut biographies = Vec::new();
     for LossyLog { log, topic, name, lost } in &logs {
         let changes = metadata.take(topic.topic_id, log.partition);
         let is_tiered = topic.settings.iter().any(|(_, settings)| settings.is_tiered());
         let tiered_start = is_tiered.then(|| losses.starts.get(log).copied().unwrap_or(0));
-        let mut replicas = files.replicas(name, tiered_start, &Aborts::new(losses.run, lost));
-        let is_clean = topic.settings.iter().all(|(_, settings)| !settings.unclean_leader_election);
+        let mut replicas = files.read_replicas(name, tiered_start, &Aborts::new(losses.run, lost));
+        let has_clean_elections =
+            topic.settings.iter().all(|(_, settings)| !settings.unclean_leader_election);
         if replicas.is_empty()
-            && is_clean
+            && has_clean_elections
             && lost.iter().all(|record| record.acks == Some(Acks::All))
         {
-            // No election may remove these records, so a nearby one is not their probable cause.
+            // No election may remove these records, so an election is not their probable cause.
             replicas.extend(tiered_start.map(ReplicaLog::remote_tier));
         }
         let evidence = Evidence {
@@ -156,12 +158,13 @@ impl<'a> NodeFiles<'a> {
     }
 
     /// Reads the metadata log of every node, and returns the changes of the most recent one.
-    fn metadata(&mut self, logs: &[LossyLog<'_>]) -> MetadataHistory {
+    fn read_metadata(&mut self, logs: &[LossyLog<'_>]) -> MetadataHistory {
         let partitions = logs.iter().map(|lossy| (lossy.topic.topic_id, lossy.log.partition));
         let wanted = || MetadataHistory::new(partitions.clone());
-        let (mut latest, mut latest_end) = (wanted(), (-1, -1));
+        let (mut latest, mut latest_end) = (wanted(), LogEnd::EMPTY);
         for (node, data) in &self.nodes {
-            let mut reader = MetadataLog { time: &self.time, history: wanted(), end: (-1, -1) };
+            let mut reader =
+                MetadataLog { time: &self.time, history: wanted(), end: LogEnd::EMPTY };
             let read =
                 directory_of(data, "__cluster_metadata-0").and_then(|path| reader.read(&path));
             if let Err(error) = read {
@@ -175,12 +178,12 @@ impl<'a> NodeFiles<'a> {
     }
 
     /// Reads the nodes' logs for events of these logs, by `topic-partition`.
-    fn node_events(&mut self, logs: &[LossyLog<'_>]) -> BTreeMap<String, Vec<NodeEvent>> {
+    fn read_node_events(&mut self, logs: &[LossyLog<'_>]) -> BTreeMap<String, Vec<NodeEvent>> {
         let mut events: BTreeMap<String, Vec<NodeEvent>> =
             logs.iter().map(|log| (log.name.clone(), Vec::new())).collect();
         for (node, _) in &self.nodes {
             let path = self.run.node_dir(node).join(NODE_LOG);
-            if let Err(error) = node_events_of(node, &path, &self.time, &mut events) {
+            if let Err(error) = add_node_events(node, &path, &self.time, &mut events) {
                 self.unreadable.push(format!("nodes/{node}/{NODE_LOG}: {error}"));
             }
         }
@@ -188,8 +191,9 @@ impl<'a> NodeFiles<'a> {
         events
     }
 
-    /// The replicas of a log on all nodes.
-    fn replicas(
+    /// Reads the replicas of a log on all nodes. `tiered_start`: its log start offset, if its topic
+    /// is tiered.
+    fn read_replicas(
         &mut self,
         name: &str,
         tiered_start: Option<i64>,
@@ -199,10 +203,10 @@ impl<'a> NodeFiles<'a> {
         for (node, data) in &self.nodes {
             let mut replica = ReplicaLog::new(node);
             replica.tiered_start = tiered_start;
-            match directory_of(data, name).map(|path| (path.exists(), path)) {
+            match directory_of(data, name) {
                 // The node has no replica of this log.
-                Ok((false, _)) => continue,
-                Ok((true, path)) => {
+                Ok(path) if !path.exists() => continue,
+                Ok(path) => {
                     if let Err(error) = read_replica(&path, &mut replica, aborts.clone()) {
                         self.unreadable.push(format!("{name} on {node}: {error:#}"));
                     }
@@ -237,7 +241,7 @@ fn read_replica(directory: &Path, replica: &mut ReplicaLog, mut aborts: Aborts<'
 }
 
 /// Adds the events of one node to those of each log.
-fn node_events_of(
+fn add_node_events(
     node: &str,
     path: &Path,
     time: &RunTime<'_>,
@@ -261,36 +265,48 @@ fn node_events_of(
 struct MetadataLog<'a> {
     time: &'a RunTime<'a>,
     history: MetadataHistory,
-    /// Epoch and end offset of the last batch: the log with the highest ones has all committed
-    /// records.
-    end: (i32, i64),
+    end: LogEnd,
+}
+
+/// The leader epoch and the end offset of a log's last batch, compared in this order. The metadata
+/// log with the highest one has all committed records.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LogEnd {
+    epoch: i32,
+    offset: i64,
+}
+
+impl LogEnd {
+    const EMPTY: LogEnd = LogEnd { epoch: -1, offset: -1 };
 }
 
 impl MetadataLog<'_> {
     fn read(&mut self, directory: &Path) -> Result<()> {
         let mut batches = Batches::open(directory)?;
-        let mut begins = None;
+        let mut snapshot_end = None;
         while let Some(bytes) = batches.next()? {
-            let end = self.end.1.max(0);
+            let end = self.end.offset.max(0);
             let damaged = || format!("the batch after offset {end} is damaged");
             let view = BatchView::new(bytes).with_context(damaged)?;
             view.check().with_context(damaged)?;
             // A snapshot replaces the records before the first segment.
-            let begins = match begins {
-                Some(begins) => begins,
-                None => *begins.insert(self.snapshot(directory, view.base_offset())?),
+            let first_offset = match snapshot_end {
+                Some(offset) => offset,
+                None => *snapshot_end.insert(self.read_snapshot(directory, view.base_offset())?),
             };
-            if view.base_offset() >= begins {
+            if view.base_offset() >= first_offset {
                 self.feed(view)?;
             }
-            self.end = (view.header().partition_leader_epoch, view.header().next_offset());
+            let header = view.header();
+            self.end =
+                LogEnd { epoch: header.partition_leader_epoch, offset: header.next_offset() };
         }
         Ok(())
     }
 
     /// Reads the oldest snapshot that continues in the log, unless the log begins at offset 0.
     /// Returns the offset at which the log continues.
-    fn snapshot(&mut self, directory: &Path, log_start: i64) -> Result<i64> {
+    fn read_snapshot(&mut self, directory: &Path, log_start: i64) -> Result<i64> {
         if log_start == 0 {
             return Ok(0);
         }

@@ -45,8 +45,8 @@ const RECONNECT_NS: u64 = 2_000_000_000;
 /// Maximum number of points in a chart.
 const SERIES_POINTS_MAX: u64 = 1000;
 
-/// A period in which a partition acknowledged nothing although sends were due, in milliseconds
-/// since the start of the run.
+/// An outage of one partition: a period in which sends were due, and it acknowledged nothing, or
+/// its readers received nothing. Times are milliseconds since the start of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gap {
     pub log: LogRef,
@@ -70,10 +70,12 @@ pub(crate) struct Gaps {
     pub writes: Vec<Gap>,
     pub reads: Vec<Gap>,
     pub assignments: Vec<Assignment>,
-    /// Of the first group member, or else of the first reader, as its library uses them.
+    /// The settings of the first group member, or else of the first reader, as its library uses
+    /// them.
     pub consumer: Option<ConsumerSettings>,
 }
 
+/// A send in flight.
 #[derive(Clone, Copy)]
 struct Open {
     log: LogRef,
@@ -104,12 +106,12 @@ impl Baseline {
     /// The share of sends that were acknowledged in time. Sends that were still open and in time at
     /// the first fault are excluded; if there are no others, the result is NaN.
     fn share(&self, first_fault_ms: u64, deadline_ms: u64) -> f64 {
-        let cut_short = |miss: &&MissedSend| {
+        let is_cut_short = |miss: &&MissedSend| {
             let answered_ms = miss.answered_ns.map_or(u64::MAX, |at_ns| at_ns / 1_000_000);
             miss.intended_ns / 1_000_000 + deadline_ms >= first_fault_ms
                 && answered_ms >= first_fault_ms
         };
-        let cut_short = self.misses.iter().filter(cut_short).count();
+        let cut_short = self.misses.iter().filter(is_cut_short).count();
         match self.offered {
             0 => 1.0,
             offered => self.in_time as f64 / (offered - cut_short as u64) as f64,
@@ -131,8 +133,8 @@ struct PartitionProgress {
 pub struct Measure {
     deadline_ms: u64,
     open: OpenSends<Open>,
-    /// The sends before the first fault, in the order in which they began, from the first open one
-    /// on.
+    /// The sends before the first fault with their intended times, in the order in which they
+    /// began. The front is the oldest one that is still in flight.
     begun: VecDeque<(RecordId, u64)>,
     /// Copies of other records that are about to be sent. No schedule offers them, so they are not
     /// measured.
@@ -152,20 +154,24 @@ pub struct Measure {
     deleted_topics: BTreeSet<TopicRef>,
     /// Until when the clients reconnect after a pause of the harness.
     disturbed_until_ns: u64,
-    /// Those that disturbed the clients.
+    /// The pauses of the harness that were long enough to disturb the clients.
     pauses: Vec<HarnessPause>,
+    /// The outages of writes.
     gaps: Vec<Gap>,
     errors: BTreeMap<String, u64>,
     phases: Vec<(Phase, u64)>,
+    /// The session and the pass of each reader that follows the load.
     live_readers: BTreeSet<(Session, u32)>,
     /// The name of the first consumer, and its first sessions: one for each topic.
     first_consumer: Option<(String, Vec<Session>)>,
     /// Number of acknowledged records, and of records that the first live reader has read.
     acknowledged: u64,
     seen_live: u64,
+    /// When the baseline began.
     baseline_ns: Option<u64>,
     baseline: Baseline,
     load_ended_ns: Option<u64>,
+    /// The time of the latest event.
     last_ns: u64,
 }
 
@@ -179,7 +185,7 @@ pub(crate) struct Service {
     pub sends: u64,
     /// Acknowledged within the deadline.
     pub sends_in_time: u64,
-    /// Of all sends. `None`: more than 1 % of them were never acknowledged.
+    /// The p99 latency of all sends. `None`: more than 1 % of them were never acknowledged.
     pub latency_p99_ms: Option<f64>,
     pub longest_outage_ms: u64,
     /// An outage had not ended when the load did.
@@ -277,28 +283,20 @@ impl Measure {
         self.last_ns = self.last_ns.max(time.mono_ns);
         self.assignments.feed(time.mono_ns / 1_000_000, event);
         match event {
-            Event::Phase { phase } => self.phase(*phase, time.mono_ns),
-            Event::TopicDeleted { topic } => self.topic_deleted(*topic, time.mono_ns),
+            Event::Phase { phase } => self.enter_phase(*phase, time.mono_ns),
+            Event::TopicDeleted { topic } => self.on_topic_deleted(*topic, time.mono_ns),
             Event::HarnessPaused { for_ms } if *for_ms >= HarnessPause::DISTURBING_MS => {
-                self.disturbed_until_ns = time.mono_ns + RECONNECT_NS;
-                let until_ms = time.mono_ns / 1_000_000;
-                self.pauses.push(HarnessPause { until_ms, length_ms: *for_ms });
-                // A send that had missed its deadline before the pause is not excused by it.
-                let missed_ns =
-                    self.deadline_ms * 1_000_000 + running_time::ALLOWANCE.as_nanos() as u64;
-                let in_time = |open: &&mut Open| open.intended_ns + missed_ns >= time.mono_ns;
-                self.open.values_mut().filter(in_time).for_each(|open| open.disturbed = true);
-                self.reads.paused(time.mono_ns, self.disturbed_until_ns);
+                self.on_harness_pause(*for_ms, time.mono_ns)
             }
             Event::Copied { id, .. } => {
                 self.copies.insert(*id);
             }
             Event::Send { id, .. } if self.copies.remove(id) => {}
             Event::Send { id, log, intended_mono_ns } => {
-                self.sent(*id, *log, *intended_mono_ns, time.mono_ns)
+                self.on_send(*id, *log, *intended_mono_ns, time.mono_ns)
             }
             Event::Sent { id, outcome, error } => {
-                self.answered(*id, *outcome, error.as_deref(), time.mono_ns)
+                self.on_outcome(*id, *outcome, error.as_deref(), time.mono_ns)
             }
             Event::ConsumerOpened { session, name, .. } if self.baseline_ns.is_none() => {
                 let (first, sessions) =
@@ -312,7 +310,7 @@ impl Measure {
                 self.reads.reader_began();
             }
             Event::Polled { reader, pass, log, records } => {
-                self.polled((*reader, *pass), *log, records, time.mono_ns)
+                self.on_poll((*reader, *pass), *log, records, time.mono_ns)
             }
             Event::TransactionBegan { session, .. } => self.reads.transaction_began(*session),
             Event::TransactionEnding { session, commit, .. } => {
@@ -325,7 +323,19 @@ impl Measure {
         }
     }
 
-    fn polled(
+    /// Marks the sends in flight as disturbed by a pause that ended at `now_ns`.
+    fn on_harness_pause(&mut self, length_ms: u64, now_ns: u64) {
+        self.disturbed_until_ns = now_ns + RECONNECT_NS;
+        self.pauses.push(HarnessPause { until_ms: now_ns / 1_000_000, length_ms });
+        // A send that had missed its deadline before the pause is not excused by it.
+        let missed_ns = self.deadline_ms * 1_000_000 + running_time::ALLOWANCE.as_nanos() as u64;
+        for open in self.open.values_mut() {
+            open.disturbed |= open.intended_ns + missed_ns >= now_ns;
+        }
+        self.reads.paused(now_ns, self.disturbed_until_ns);
+    }
+
+    fn on_poll(
         &mut self,
         reader: (Session, u32),
         log: LogRef,
@@ -341,11 +351,11 @@ impl Measure {
             self.first_consumer.as_ref().is_some_and(|(_, all)| all.contains(&reader.0));
         if is_of_first || self.live_readers.first() == Some(&reader) {
             self.seen_live += records.len() as u64;
-            self.windows.unread(now_ns, self.acknowledged.saturating_sub(self.seen_live));
+            self.windows.set_unread(now_ns, self.acknowledged.saturating_sub(self.seen_live));
         }
     }
 
-    fn phase(&mut self, phase: Phase, now_ns: u64) {
+    fn enter_phase(&mut self, phase: Phase, now_ns: u64) {
         if phase == Phase::Baseline && self.in_baseline() {
             self.restart_baseline(now_ns);
         }
@@ -376,14 +386,14 @@ impl Measure {
     }
 
     /// No client can write to a deleted topic, so its outages end here.
-    fn topic_deleted(&mut self, topic: TopicRef, now_ns: u64) {
+    fn on_topic_deleted(&mut self, topic: TopicRef, now_ns: u64) {
         self.close_gaps(now_ns, |log| log.topic == topic);
         self.progress.retain(|log, _| log.topic != topic);
         self.reads.topic_deleted(topic, now_ns);
         self.deleted_topics.insert(topic);
     }
 
-    fn sent(&mut self, id: RecordId, log: LogRef, intended_ns: u64, now_ns: u64) {
+    fn on_send(&mut self, id: RecordId, log: LogRef, intended_ns: u64, now_ns: u64) {
         let measured = self.baseline_ns.is_some_and(|baseline_ns| intended_ns >= baseline_ns);
         let in_baseline = measured && self.in_baseline();
         let disturbed = now_ns < self.disturbed_until_ns;
@@ -395,7 +405,7 @@ impl Measure {
             return;
         }
         self.baseline.offered += u64::from(in_baseline);
-        self.windows.opened(now_ns);
+        self.windows.open_send(now_ns);
         if self.deleted_topics.contains(&log.topic) {
             return;
         }
@@ -408,8 +418,9 @@ impl Measure {
         self.reads.due(id.session, log, intended_ns);
     }
 
-    fn answered(&mut self, id: RecordId, outcome: Outcome, error: Option<&str>, now_ns: u64) {
+    fn on_outcome(&mut self, id: RecordId, outcome: Outcome, error: Option<&str>, now_ns: u64) {
         let Some(open) = self.open.remove(&id) else { return };
+        // Keeps the oldest send in flight at the front.
         while self.begun.pop_front_if(|(begun, _)| !self.open.contains_key(begun)).is_some() {}
         let is_late = now_ns.saturating_sub(open.intended_ns) > self.deadline_ms * 1_000_000;
         let is_miss = is_late || !outcome.is_success();
@@ -420,7 +431,7 @@ impl Measure {
         if open.disturbed && is_miss {
             // An acknowledgement ends an outage, even if it is late.
             if outcome.is_success() && open.measured {
-                self.success(&open, now_ns);
+                self.record_success(&open, now_ns);
             }
             self.acknowledged += u64::from(outcome.is_success());
             return self.disregard(&open, now_ns);
@@ -434,7 +445,7 @@ impl Measure {
             self.acknowledged += u64::from(outcome.is_success());
             return;
         }
-        self.windows.closed(now_ns);
+        self.windows.close_send(now_ns);
         if let Some(error) = error {
             *self.errors.entry(error.to_string()).or_default() += 1;
         }
@@ -445,13 +456,13 @@ impl Measure {
             Outcome::Ok { .. } | Outcome::Unacknowledged => {
                 let acknowledged = matches!(outcome, Outcome::Ok { .. });
                 let in_time = latency_us <= self.deadline_ms * 1000;
-                self.windows.answered(open.intended_ns, acknowledged, in_time, latency_us);
+                self.windows.add_success(open.intended_ns, acknowledged, in_time, latency_us);
                 self.acknowledged += 1;
                 self.latency.saturating_record(latency_us);
                 if self.in_baseline() {
                     self.baseline_latency.saturating_record(latency_us);
                 }
-                self.success(&open, now_ns);
+                self.record_success(&open, now_ns);
             }
         }
     }
@@ -460,14 +471,16 @@ impl Measure {
     fn disregard(&mut self, open: &Open, now_ns: u64) {
         self.baseline.offered -= u64::from(open.in_baseline);
         if open.measured {
-            self.windows.closed(now_ns);
+            self.windows.close_send(now_ns);
         }
     }
 
-    fn success(&mut self, open: &Open, now_ns: u64) {
+    /// Ends the partition's wait for an acknowledgement, and records the wait if it was an outage.
+    /// Otherwise the send may belong to the backlog of the last outage.
+    fn record_success(&mut self, open: &Open, now_ns: u64) {
         let Some(partition) = self.progress.get_mut(&open.log) else { return };
-        let from_ns =
-            partition.last_success_ns.max(partition.waiting_since_ns.unwrap_or(now_ns).min(now_ns));
+        let waiting_since_ns = partition.waiting_since_ns.unwrap_or(now_ns).min(now_ns);
+        let from_ns = partition.last_success_ns.max(waiting_since_ns);
         let (from_ms, to_ms) = (from_ns / 1_000_000, now_ns / 1_000_000);
         (partition.last_success_ns, partition.waiting_since_ns) = (now_ns, None);
         if to_ms.saturating_sub(from_ms) >= OUTAGE_MS_MIN {
@@ -503,13 +516,13 @@ impl Measure {
         self.gaps.sort_by_key(|gap| (gap.from_ms, gap.to_ms, gap.log));
         let recoveries = recovery::recoveries(&self, faults, observations, end_ns / 1_000_000);
         let mut availability = self.availability(faults, &recoveries);
-        let unread = std::mem::take(&mut self.reads).finish(end_ns);
-        self.add_outages(&mut availability, unread.as_deref(), end_ns, faults, observations);
+        let read_gaps = std::mem::take(&mut self.reads).finish(end_ns);
+        self.add_outages(&mut availability, read_gaps.as_deref(), end_ns, faults, observations);
         Measured {
             service: self.service(availability.longest_outage_ms, end_ns / 1_000_000, faults),
             gaps: Gaps {
                 writes: self.gaps,
-                reads: unread.unwrap_or_default(),
+                reads: read_gaps.unwrap_or_default(),
                 assignments: self.assignments.all,
                 consumer: self.assignments.consumer,
             },
@@ -565,10 +578,10 @@ impl Measure {
     fn availability(&self, faults: &[FaultRecord], recoveries: &[Recovery]) -> Availability {
         let quantile_ms = |quantile: f64| self.latency.value_at_quantile(quantile) as f64 / 1000.0;
         let total: Window = self.windows.iter().sum();
-        let (mut good, mut all) = (0, 0);
+        let (mut good_seconds, mut all_seconds) = (0, 0);
         for second in self.windows.seconds().filter(|second| second.offered() > 0) {
-            all += 1;
-            good += u64::from(second.is_good());
+            all_seconds += 1;
+            good_seconds += u64::from(second.is_good());
         }
         let first_fault_ms =
             faults.iter().filter_map(|fault| fault.asked_ms).min().unwrap_or(u64::MAX);
@@ -582,7 +595,7 @@ impl Measure {
         Availability {
             is_unmeasured: total.offered() == 0,
             request: total.success_share(),
-            windowed: if all == 0 { 0.0 } else { good as f64 / all as f64 },
+            windowed: if all_seconds == 0 { 0.0 } else { good_seconds as f64 / all_seconds as f64 },
             longest_outage_ms: outages().map(|(from_ms, to_ms)| to_ms - from_ms).max().unwrap_or(0),
             total_outage_ms: union_ms(outages()),
             deadline_ms: self.deadline_ms,

@@ -24,27 +24,27 @@ use store::{MIRROR_FAULTS, MIRROR_HISTORY, RunDir};
 /// The facts of the whole run. `run`: the directory of cluster A. `b`: `None` if B has no records.
 pub fn join(run: &RunDir, mut a: Facts, b: Option<Facts>) -> Facts {
     let mut checker = Checker::default();
-    let fed = read_history(run, |entry| {
+    let read = read_history(run, |entry| {
         // The mirror catches up after the history of A has ended.
         a.info.duration_ms = a.info.duration_ms.max(entry.at_ms);
         checker.feed(entry);
     });
-    let mut missing = Vec::from_iter(fed.err());
+    let mut errors = Vec::from_iter(read.err());
     let faults = worker_faults(run).unwrap_or_else(|error| {
-        missing.push(error);
+        errors.push(error);
         Vec::new()
     });
     let report = checker.finish(&|site, settings| match site {
-        Site::A => may_have_lost(&a, settings),
-        Site::B => may_have_lost(b.as_ref()?, settings),
+        Site::A => why_may_have_lost(&a, settings),
+        Site::B => why_may_have_lost(b.as_ref()?, settings),
     });
-    let missing = Vec::from_iter(missing.iter().map(|error| format!("{error:#}")));
+    let missing = Vec::from_iter(errors.iter().map(|error| format!("{error:#}")));
     let baseline = a.series.phases.iter().find(|(phase, _)| *phase == Phase::Baseline);
     let baseline_ms = baseline.map_or(0, |(_, at_ms)| *at_ms);
     judged(a, Mirror { report, baseline_ms, faults, b }, &missing)
 }
 
-/// After an error, `receive` has had the entries before it.
+/// Passes each entry of the mirror history to `receive`, up to the first error.
 fn read_history(run: &RunDir, mut receive: impl FnMut(Entry)) -> Result<()> {
     let unreadable = || format!("cannot read {MIRROR_HISTORY}");
     let file = File::open(run.file(MIRROR_HISTORY)).with_context(unreadable)?;
@@ -64,7 +64,8 @@ fn worker_faults(run: &RunDir) -> Result<Vec<FaultRecord>> {
     Ok(final_states(run.read_json_lines(MIRROR_FAULTS)?))
 }
 
-fn may_have_lost(cluster: &Facts, settings: &Settings) -> Option<String> {
+/// Why the faults on this cluster may have destroyed records of a topic with these settings.
+fn why_may_have_lost(cluster: &Facts, settings: &Settings) -> Option<String> {
     let property = |name: &str| settings.properties.get(name).map(String::as_str);
     let topic = Replication {
         factor: settings.replication_factor as usize,
@@ -78,6 +79,7 @@ fn may_have_lost(cluster: &Facts, settings: &Settings) -> Option<String> {
     judge::mirror::may_have_lost(topic, context.durability, &context.broker_ids, faults)
 }
 
+/// Replaces the verdict in A's facts with the joint one. `missing`: what the run's files lack.
 fn judged(mut a: Facts, mirror: Mirror, missing: &[String]) -> Facts {
     let clusters = [Some(&a.verdict), mirror.b.as_ref().map(|b| &b.verdict)];
     let real_test = judge::mirror::real_test(&Parts {
@@ -98,16 +100,16 @@ fn judged(mut a: Facts, mirror: Mirror, missing: &[String]) -> Facts {
     Facts { mirror: Some(Box::new(mirror)), ..a }
 }
 
-/// Those of the mirror, of A, and of B.
+/// The promises of the mirror, of A and of B. The joint `real_test` replaces those of the clusters.
 fn promises(mirror: &Mirror, a: &Verdict, real_test: &Promise) -> Vec<Promise> {
-    let is_own = |promise: &&Promise| promise.name != REAL_TEST;
-    let b_promises = mirror.b.iter().flat_map(|b| &b.verdict.promises).filter(is_own);
+    let is_kept = |promise: &&Promise| promise.name != REAL_TEST;
+    let b_promises = mirror.b.iter().flat_map(|b| &b.verdict.promises).filter(is_kept);
     let b_promises = b_promises.map(|promise| Promise {
         name: format!("{ON_B}{}", promise.name),
         checks: promise.checks.iter().map(|check| format!("{ON_B}{check}")).collect(),
         ..promise.clone()
     });
-    let others = mirror.report.promises.iter().chain(a.promises.iter().filter(is_own));
+    let others = mirror.report.promises.iter().chain(a.promises.iter().filter(is_kept));
     others.cloned().chain(b_promises).chain([real_test.clone()]).collect()
 }
 
@@ -122,13 +124,14 @@ fn parts(
 ) -> Vec<(VerdictKind, String)> {
     let named =
         |promise: &Promise| (promise.verdict, format!("{}: {}", promise.name, promise.because));
-    let mut parts = vec![match real_test.verdict {
-        held @ VerdictKind::Held => (
-            held,
-            format!("The mirror and both clusters kept their promises. {}", real_test.because),
-        ),
-        _ => named(real_test),
-    }];
+    let tested = if real_test.verdict == VerdictKind::Held {
+        let why =
+            format!("The mirror and both clusters kept their promises. {}", real_test.because);
+        (VerdictKind::Held, why)
+    } else {
+        named(real_test)
+    };
+    let mut parts = vec![tested];
     parts.extend(
         promises.iter().filter(|promise| promise.verdict != VerdictKind::NotPromised).map(named),
     );

@@ -44,9 +44,12 @@ pub fn operations(history: &Path, verdict: &Verdict) -> Vec<NearbyOperations> {
 /// The operations near one finding.
 struct View<'a> {
     finding: &'a Finding,
+    /// The time of the finding: of its acknowledgements, or else of its evidence.
     first_ms: u64,
     last_ms: u64,
+    /// The latest operations before `first_ms`, until they move to `found`.
     before: VecDeque<NearbyOperation>,
+    /// The number of listed operations after `last_ms`.
     after: usize,
     found: NearbyOperations,
 }
@@ -87,7 +90,7 @@ impl<'a> View<'a> {
                 self.after += 1;
                 self.found.operations.push(operation);
             }
-        } else if operation.concerned && self.own() < EACH_MAX {
+        } else if operation.concerned && self.count_during() < EACH_MAX {
             self.found.operations.push(operation);
         } else {
             self.found.omitted += 1;
@@ -95,7 +98,7 @@ impl<'a> View<'a> {
     }
 
     /// The number of listed operations during the finding.
-    fn own(&self) -> usize {
+    fn count_during(&self) -> usize {
         let is_during = |operation: &&NearbyOperation| operation.at_ms >= self.first_ms;
         self.found.operations.iter().filter(is_during).count()
     }
@@ -106,8 +109,10 @@ impl<'a> View<'a> {
     }
 }
 
+/// Follows the history, and passes each operation to the views of its log.
 struct Nearby<'a> {
     views: Vec<View<'a>>,
+    /// For each log with a finding, the indexes of its views.
     logs: FxHashMap<LogRef, Vec<usize>>,
     topics: FxHashMap<TopicRef, String>,
     clients: FxHashMap<Session, String>,
@@ -115,10 +120,13 @@ struct Nearby<'a> {
     open: FxHashMap<RecordId, LogRef>,
     /// The logs that each open transaction wrote to.
     transactions: FxHashMap<Session, BTreeSet<LogRef>>,
+    /// The offsets of each commit in flight, by reader and number of the commit.
     commits: FxHashMap<(Session, u64), Vec<(LogRef, i64)>>,
+    /// The acknowledgements in flight of a share group's members.
     acknowledgements: FxHashMap<(Session, LogRef), Vec<AcknowledgedRange>>,
 }
 
+/// An operation without its client and partition, which [`Nearby::add`] fills in.
 fn operation(
     at_ms: u64,
     name: &str,
@@ -137,7 +145,7 @@ fn operation(
     }
 }
 
-fn sent(outcome: &Outcome) -> &'static str {
+fn outcome_text(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Ok { .. } => "ok",
         Outcome::Fail => "fail",
@@ -146,7 +154,7 @@ fn sent(outcome: &Outcome) -> &'static str {
     }
 }
 
-fn ended(ending: Ending) -> &'static str {
+fn ending_text(ending: Ending) -> &'static str {
     match ending {
         Ending::Committed => "committed",
         Ending::Aborted => "aborted",
@@ -210,16 +218,19 @@ impl<'a> Nearby<'a> {
                     Outcome::Ok { offset } => offset.map(|offset| (offset, offset)),
                     _ => None,
                 };
-                let send = operation(at_ms, "send", offsets, with_error(sent(outcome), error));
+                let send =
+                    operation(at_ms, "send", offsets, with_error(outcome_text(outcome), error));
                 self.add(log, id.session, Some(*id), send);
             }
             Event::Polled { reader, log, records, .. } if self.is_near(log, at_ms) => {
-                let offsets =
-                    records.first().zip(records.last()).map(|(first, last)| (first.0, last.0));
+                let offsets = records
+                    .first()
+                    .zip(records.last())
+                    .map(|((first, _), (last, _))| (*first, *last));
                 let result = counted(records.len() as u64, "record", "records");
                 self.add(*log, *reader, None, operation(at_ms, "poll", offsets, result));
             }
-            Event::Reader { reader, what, .. } => self.reader(at_ms, *reader, what),
+            Event::Reader { reader, what, .. } => self.add_reader_event(at_ms, *reader, what),
             Event::Processed { reader, log, from, to } => {
                 let offsets = Some((*from, to - 1));
                 self.add(*log, *reader, None, operation(at_ms, "process", offsets, "ok"));
@@ -245,7 +256,7 @@ impl<'a> Nearby<'a> {
             }
             Event::CommitEnded { reader, commit, ending, error } => {
                 for (log, offset) in self.commits.remove(&(*reader, *commit)).unwrap_or_default() {
-                    let result = with_error(ended(*ending), error);
+                    let result = with_error(ending_text(*ending), error);
                     let commit = operation(at_ms, "commit offset", Some((offset, offset)), result);
                     self.add(log, *reader, None, commit);
                 }
@@ -255,7 +266,7 @@ impl<'a> Nearby<'a> {
             }
             Event::TransactionEnded { session, ending, error, .. } => {
                 for log in self.transactions.remove(session).unwrap_or_default() {
-                    let result = with_error(ended(*ending), error);
+                    let result = with_error(ending_text(*ending), error);
                     let end = operation(at_ms, "end transaction", None, result);
                     self.add(log, *session, None, end);
                 }
@@ -264,7 +275,7 @@ impl<'a> Nearby<'a> {
         }
     }
 
-    fn reader(&mut self, at_ms: u64, reader: Session, event: &ReaderEvent) {
+    fn add_reader_event(&mut self, at_ms: u64, reader: Session, event: &ReaderEvent) {
         let (log, offset, name, result) = match event {
             ReaderEvent::Seek { log, offset } => (log, offset, "seek", "ok".to_string()),
             ReaderEvent::EndOfLog { log, offset } => (log, offset, "poll", "end of the log".into()),
@@ -279,7 +290,7 @@ impl<'a> Nearby<'a> {
         self.add(*log, reader, None, NearbyOperation { first_offset: Some(*offset), ..event });
     }
 
-    /// `id`: the record of a send.
+    /// Passes an operation to the views that it is near. `id`: the record, if it is a send.
     fn add(&mut self, log: LogRef, by: Session, id: Option<RecordId>, operation: NearbyOperation) {
         let Some(views) = self.logs.get(&log) else { return };
         let topic = self.topics.get(&log.topic).map_or("", String::as_str);

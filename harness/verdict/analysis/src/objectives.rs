@@ -19,12 +19,13 @@ const P99: Share = Share { ppm: 990_000 };
 #[derive(Clone, Copy)]
 pub(crate) enum Doubt<'a> {
     None,
-    /// The complete run might have had worse ones.
+    /// The run is incomplete for this reason: a complete one might have had worse measurements.
     Incomplete(&'a str),
-    /// They do not describe the cluster.
+    /// The measurements do not describe the cluster, for this reason.
     Invalid(&'a str),
 }
 
+/// The comparison of one measurement with its limit.
 struct Finding {
     is_missed: bool,
     /// The measurement and the limit.
@@ -76,7 +77,7 @@ fn check_outages(limit: Millis, service: &Service) -> Finding {
         let interval = duration(service.send_interval_ms);
         Some(format!("a partition had a send only every {interval}; raise workload.rate"))
     } else if service.longest_outage_ms.saturating_add(service.paused_ms) > limit.0 {
-        Some(paused(service))
+        Some(pause_reason(service))
     } else {
         None
     };
@@ -95,13 +96,14 @@ fn check_availability(least: Share, service: &Service) -> Finding {
     // Rounded down to the digits that a plan can have.
     let measured = Share { ppm: (exact_ppm / 10 * 10) as u32 };
     let deadline = duration(service.deadline_ms);
-    let may_hide_excess =
+    // Whether the objective is missed if all sends during pauses of highwater count as late.
+    let pauses_may_hide_miss =
         exact_ppm * measured_ppm(service) / u64::from(Share::WHOLE_PPM) < least.ppm.into();
     Finding {
         is_missed: measured.ppm < least.ppm,
         text: format!("{measured} of sends were acknowledged within {deadline} (limit {least})"),
-        too_short: too_few_sends(least, service)
-            .or_else(|| may_hide_excess.then(|| paused(service))),
+        too_short: why_too_few_sends(least, service)
+            .or_else(|| pauses_may_hide_miss.then(|| pause_reason(service))),
     }
 }
 
@@ -113,8 +115,8 @@ fn check_latency(limit: Millis, service: &Service) -> Finding {
     Finding {
         is_missed: service.latency_p99_ms.is_none_or(|p99_ms| p99_ms > limit.0 as f64),
         text: format!("{measured} (limit {})", duration(limit.0)),
-        too_short: too_few_sends(P99, service)
-            .or_else(|| (measured_ppm(service) < P99.ppm.into()).then(|| paused(service))),
+        too_short: why_too_few_sends(P99, service)
+            .or_else(|| (measured_ppm(service) < P99.ppm.into()).then(|| pause_reason(service))),
     }
 }
 
@@ -125,13 +127,13 @@ fn measured_ppm(service: &Service) -> u64 {
     service.load_ms.saturating_mul(whole_ppm).checked_div(total_ms).unwrap_or(whole_ppm)
 }
 
-fn paused(service: &Service) -> String {
+fn pause_reason(service: &Service) -> String {
     format!("highwater itself did not run for {}", duration(service.paused_ms))
 }
 
 /// Why the sends are too few to show this share. A share of 100 % is a statement about the measured
 /// sends alone, so any number of them shows it.
-fn too_few_sends(share: Share, service: &Service) -> Option<String> {
+fn why_too_few_sends(share: Share, service: &Service) -> Option<String> {
     let allowed_ppm = u64::from(Share::WHOLE_PPM - share.ppm);
     let needed = (FAILURES_EXPECTED_MIN * u64::from(Share::WHOLE_PPM)).checked_div(allowed_ppm)?;
     (service.sends < needed).then(|| {

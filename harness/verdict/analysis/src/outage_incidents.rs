@@ -25,8 +25,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The most incidents of writes, and of reads.
 const INCIDENTS_MAX: usize = 200;
-/// Two times that are this close may be of one event: the observer polls, and a client notices an
-/// outage only with its next send.
+/// Two times that are this close may belong to the same event: the observer polls, and a client
+/// notices an outage only with its next send.
 const TOLERANCE_MS: u64 = 1_000;
 /// A shorter backlog is the ordinary latency of the last sends.
 const BACKLOG_MS_MIN: u64 = 100;
@@ -38,7 +38,7 @@ struct Evidence<'a> {
     topics: &'a [TopicFacts],
     /// The names and ids of the controllers.
     controllers: &'a [(String, i32)],
-    /// By topic and partition, in the order of time.
+    /// The observed states by topic and partition, in the order of time.
     states: BTreeMap<(&'a str, u32), Vec<&'a PartitionState>>,
 }
 
@@ -47,9 +47,9 @@ struct Subject<'a> {
     operation: Operation,
     gap: &'a Gap,
     topic: &'a TopicFacts,
-    /// In the order of time, of the whole run.
+    /// The partition's observed states during the whole run, in the order of time.
     states: &'a [&'a PartitionState],
-    /// During which the outage began.
+    /// The fault during which the outage began.
     fault: Option<&'a FaultRecord>,
 }
 
@@ -68,7 +68,8 @@ pub(crate) fn add(
     }
     let evidence = Evidence { facts, gaps, topics, controllers, states };
     let (mut incidents, omitted_writes) = evidence.incidents(Operation::Write, &gaps.writes);
-    let (read_incidents, omitted_reads) = evidence.incidents(Operation::Read, &own_reads(gaps));
+    let (read_incidents, omitted_reads) =
+        evidence.incidents(Operation::Read, &unexplained_reads(gaps));
     incidents.extend(read_incidents);
     incidents.sort_by_key(|incident| (incident.from_ms, incident.operation));
     facts.verdict.availability.incidents = incidents;
@@ -76,15 +77,16 @@ pub(crate) fn add(
 }
 
 /// The outages of reads that an outage of writes does not explain.
-fn own_reads(gaps: &Gaps) -> Vec<Gap> {
+fn unexplained_reads(gaps: &Gaps) -> Vec<Gap> {
     let mut writes: BTreeMap<_, Vec<&Gap>> = BTreeMap::new();
     gaps.writes.iter().for_each(|write| writes.entry(write.log).or_default().push(write));
-    let is_own = |read: &&Gap| {
-        !writes.get(&read.log).into_iter().flatten().any(|write| is_within(read, write))
+    let is_explained = |read: &Gap| {
+        writes.get(&read.log).is_some_and(|own| own.iter().any(|write| is_within(read, write)))
     };
-    gaps.reads.iter().filter(is_own).copied().collect()
+    gaps.reads.iter().copied().filter(|read| !is_explained(read)).collect()
 }
 
+/// Whether `other` overlaps `gap` and, apart from the tolerance, contains it.
 fn is_within(gap: &Gap, other: &Gap) -> bool {
     let overlaps = gap.from_ms < other.to_ms && other.from_ms < gap.to_ms;
     overlaps
@@ -93,7 +95,8 @@ fn is_within(gap: &Gap, other: &Gap) -> bool {
 }
 
 impl Evidence<'_> {
-    /// Also returns the number of gaps that are in no incident.
+    /// Groups the gaps into incidents, each described by its longest gap. Also returns the number
+    /// of gaps that were omitted because of [`INCIDENTS_MAX`].
     fn incidents(&self, operation: Operation, gaps: &[Gap]) -> (Vec<OutageIncident>, u64) {
         let mut longest_first = Vec::from_iter(gaps);
         longest_first.sort_by_key(|gap| (Reverse(gap.to_ms - gap.from_ms), gap.from_ms, gap.log));
@@ -103,9 +106,9 @@ impl Evidence<'_> {
             let log = subject.gap.log;
             let has_room = groups.len() < INCIDENTS_MAX;
             // A partition that has several short outages has an incident for each.
-            let group = groups.iter_mut().find(|(first, logs)| {
-                first.has_same_cause(&subject)
-                    && is_within(subject.gap, first.gap)
+            let group = groups.iter_mut().find(|(longest, logs)| {
+                longest.has_same_cause(&subject)
+                    && is_within(subject.gap, longest.gap)
                     && !logs.contains(&log)
             });
             match group {
@@ -114,7 +117,7 @@ impl Evidence<'_> {
                 None => omitted += 1,
             }
         }
-        let incidents = groups.iter().map(|(first, logs)| self.incident(first, logs.len()));
+        let incidents = groups.iter().map(|(longest, logs)| self.incident(longest, logs.len()));
         (incidents.collect(), omitted)
     }
 
@@ -127,12 +130,13 @@ impl Evidence<'_> {
         Some(Subject { fault: self.fault_at_start(&subject), ..subject })
     }
 
-    /// Of several faults, one on the leader is the more likely cause than one on a follower, and a
-    /// later one than an earlier one.
+    /// The most likely cause of the outage. Of several faults, one that had not ended is preferred,
+    /// then one on the leader, then one on an in-sync follower, then the later one.
     fn fault_at_start(&self, subject: &Subject<'_>) -> Option<&FaultRecord> {
         let Gap { from_ms, to_ms, .. } = *subject.gap;
         let in_effect = self.faults_between(from_ms.saturating_sub(TOLERANCE_MS), to_ms);
-        let at_start = in_effect.filter(|fault| fault.asked_ms <= Some(from_ms + TOLERANCE_MS));
+        let at_start =
+            in_effect.filter(|fault| fault.asked_ms.is_some_and(|ms| ms <= from_ms + TOLERANCE_MS));
         at_start.max_by_key(|fault| {
             let state = fault.asked_ms.and_then(|asked_ms| subject.state_at(asked_ms));
             let hits = |broker: &i32| self.is_target(fault, *broker);
@@ -142,7 +146,7 @@ impl Evidence<'_> {
         })
     }
 
-    /// Those that were in effect at some time between these two.
+    /// The faults that were in effect at some time between these two.
     fn faults_between(&self, from_ms: u64, to_ms: u64) -> impl Iterator<Item = &FaultRecord> {
         self.facts.verdict.faults.iter().filter(move |fault| {
             fault.asked_ms.is_some_and(|asked_ms| asked_ms < to_ms) && end_ms(fault) > from_ms
@@ -162,13 +166,13 @@ impl Evidence<'_> {
         let mut bar = Bar::new(from_ms..to_ms);
         // From the strongest evidence to the weakest: an earlier claim takes precedence.
         let clients = ClientPhases::new(self, subject);
-        ClusterPhases::new(self, subject, &mut bar).observed();
+        ClusterPhases::new(self, subject, &mut bar).claim_observed();
         if let Some(clients) = &clients {
-            clients.rebalances(&mut bar);
+            clients.claim_rebalances(&mut bar);
         }
-        ClusterPhases::new(self, subject, &mut bar).undetected_faults();
+        ClusterPhases::new(self, subject, &mut bar).claim_undetected_faults();
         if let Some(clients) = &clients {
-            clients.recoveries(&mut bar);
+            clients.claim_recoveries(&mut bar);
         }
         let mut phases = bar.finish();
         if drained_ms >= to_ms + BACKLOG_MS_MIN {
@@ -202,7 +206,8 @@ impl Subject<'_> {
         self.fault.map(|fault| fault.id)
     }
 
-    /// A watch has an event for each of the brokers that fail together.
+    /// Whether both began during the same fault, or during simultaneous events of one kind: a watch
+    /// has an event for each of the brokers that fail together.
     fn has_same_cause(&self, other: &Subject<'_>) -> bool {
         if self.fault_id() == other.fault_id() {
             return true;

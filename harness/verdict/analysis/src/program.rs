@@ -1,4 +1,5 @@
-//! Joins the checks of the plan's program and the facts of its cluster into one verdict.
+//! Checks the user's program that ran beside highwater's own workload, and joins the verdicts on
+//! both into one.
 //!
 //! Guarantees: the program is judged from its stored history, so a run and `highwater check` agree.
 //! A history that is missing or incomplete makes the verdict unknown, unless a promise is broken.
@@ -11,15 +12,18 @@ use model::verdict::{Verdict, VerdictKind};
 use program_checker::Circumstances;
 use program_checker::history::Entry;
 use program_checker::observed::Observed;
-use program_checker::report::{Episode, Finding, Kind, Report};
+use program_checker::report::{Episode, FaultResult, Finding, Kind, Report};
 use reports::facts::Facts;
 use reports::formatting::{counted, duration};
 use store::{PROGRAM_HISTORY, RunDir};
 
 /// The default `delivery.timeout.ms` of librdkafka, which exceeds that of the Java producer.
 const DELIVERY_TIMEOUT_MS: u64 = 300_000;
-/// Of the program's log, for each finding.
+/// The `min.insync.replicas` with which a run creates the program's input topic.
+const INPUT_MIN_INSYNC_REPLICAS: usize = 1;
+/// The most lines of the program's log that a finding shows.
 const LOG_LINES_MAX: usize = 20;
+const LINE_CHARACTERS_MAX: usize = 300;
 /// A program may log an error a little after the next record has arrived.
 const LOG_MARGIN_MS: u64 = 1_000;
 
@@ -33,8 +37,8 @@ pub fn join(run: &RunDir, facts: &mut Facts) {
     }
     let mut report = program_checker::check(&observed, &circumstances(facts));
     let log = read_logs(run, report.setup.instances);
-    for index in 0..report.findings.len() {
-        report.findings[index].log = excerpt(&log, &report.findings[index], &report);
+    for finding in &mut report.findings {
+        finding.log = excerpt(&log, finding, &report.faults);
     }
     facts.info.settings = report.setup.delivery.words().into();
     if let Some(topic) = facts.topics.values().next() {
@@ -45,39 +49,51 @@ pub fn join(run: &RunDir, facts: &mut Facts) {
             topic.min_insync_replicas
         );
     }
-    judge(&mut facts.verdict, &report);
+    join_verdicts(&mut facts.verdict, &report);
+    add_program_promises(&mut facts.verdict, &report);
+    facts.verdict.not_checked.extend(unchecked_long_outages(&report));
+    facts.verdict.not_checked.extend(unchecked_while_idle(&report));
     facts.program = Some(Box::new(report));
 }
 
+/// What the program's checker needs to know about the cluster and its faults.
 fn circumstances(facts: &Facts) -> Circumstances {
     let (verdict, context) = (&facts.verdict, &facts.loss_context);
-    // The program's topics have the replication of the workload's.
-    let may_lose = |min_insync_replicas: Option<usize>| {
-        let topic = facts.topics.values().next()?;
-        let replication = Replication {
-            factor: topic.replication_factor.into(),
-            min_insync_replicas: min_insync_replicas.unwrap_or(topic.min_insync_replicas.into()),
-            unclean_leader_election: topic.unclean_leader_election,
-            caches_writes: false,
-        };
+    // The program's topics are replicated like the workload's topic.
+    let output = facts.topics.values().next().map(|topic| Replication {
+        factor: topic.replication_factor.into(),
+        min_insync_replicas: topic.min_insync_replicas.into(),
+        unclean_leader_election: topic.unclean_leader_election,
+        caches_writes: false,
+    });
+    let input =
+        output.map(|topic| Replication { min_insync_replicas: INPUT_MIN_INSYNC_REPLICAS, ..topic });
+    let why_may_lose = |topic: Replication| {
         let (model, brokers) = (context.durability, &context.broker_ids);
-        judge::mirror::may_have_lost(replication, model, brokers, &verdict.faults)
+        judge::mirror::may_have_lost(topic, model, brokers, &verdict.faults)
     };
-    let is_live = (verdict.promises.iter())
-        .any(|promise| promise.name == "liveness" && promise.verdict == VerdictKind::Held);
-    let mut resumptions =
-        verdict.obligations.iter().filter(|obligation| obligation.claim == Claim::WritesResume);
     Circumstances {
         episodes: episodes(&verdict.faults),
-        may_lose_input: may_lose(Some(1)),
-        may_lose_output: may_lose(None),
-        has_cluster_recovered: is_live && resumptions.all(|writes| writes.gap().is_none()),
+        may_lose_input: input.and_then(why_may_lose),
+        may_lose_output: output.and_then(why_may_lose),
+        has_cluster_recovered: has_cluster_recovered(verdict),
     }
 }
 
-/// The steps of a recipe are planned for the same time, and have consecutive ids.
+/// Whether the promise of liveness held, and the workload's writes resumed on every partition.
+fn has_cluster_recovered(verdict: &Verdict) -> bool {
+    let mut promises = verdict.promises.iter();
+    let is_live =
+        promises.any(|promise| promise.name == "liveness" && promise.verdict == VerdictKind::Held);
+    let mut resumptions =
+        verdict.obligations.iter().filter(|obligation| obligation.claim == Claim::WritesResume);
+    is_live && resumptions.all(|resumption| resumption.gap().is_none())
+}
+
+/// Groups the faults into episodes: a single fault, or all steps of one recipe.
 fn episodes(faults: &[FaultRecord]) -> Vec<Episode> {
-    let is_same = |step: &FaultRecord, next: &FaultRecord| {
+    // The steps of a recipe are planned for the same time, and have consecutive ids.
+    let is_same_recipe = |step: &FaultRecord, next: &FaultRecord| {
         step.recipe.is_some() && (&step.recipe, step.planned_ms) == (&next.recipe, next.planned_ms)
     };
     let episode = |steps: &[FaultRecord]| {
@@ -88,44 +104,49 @@ fn episodes(faults: &[FaultRecord]) -> Vec<Episode> {
             is_confirmed: steps.iter().all(|step| step.confirmed_ms.is_some()),
         })
     };
-    let mut episodes = Vec::from_iter(faults.chunk_by(is_same).filter_map(episode));
+    let mut episodes = Vec::from_iter(faults.chunk_by(is_same_recipe).filter_map(episode));
     episodes.sort_by_key(|episode| episode.from_ms);
     episodes
 }
 
-fn judge(verdict: &mut Verdict, report: &Report) {
-    let under_fault = under_fault(report);
+/// Replaces the cluster's verdict with the worst of three parts: whether the faults tested the
+/// program, the program's promises, and the cluster's verdict. Among equally bad parts, the first
+/// gives the reason.
+fn join_verdicts(verdict: &mut Verdict, report: &Report) {
+    let obligation = fault_during_input(report);
     let confirmed = report.faults.iter().filter(|fault| fault.episode.is_confirmed).count();
     let faults = counted(confirmed as u64, "fault", "faults");
-    let mut parts = vec![match under_fault.gap() {
-        Some(gap) => (VerdictKind::Unknown, gap.to_string()),
+    let tested = match obligation.gap() {
+        Some(missing) => (VerdictKind::Unknown, missing.to_string()),
         None => (VerdictKind::Held, format!("The program kept its promise through {faults}.")),
-    }];
-    let promises = report.promises.iter();
-    parts.extend(
-        promises.map(|promise| (promise.verdict, format!("{}: {}", promise.name, promise.because))),
-    );
-    parts.push(match verdict.verdict {
-        VerdictKind::Unknown => (
-            verdict.verdict,
-            verdict.because.clone() + &late_resumption(report).unwrap_or_default(),
-        ),
-        kind => (kind, format!("In highwater's own records: {}", verdict.because)),
-    });
+    };
+    let mut parts = vec![tested];
+    for promise in &report.promises {
+        parts.push((promise.verdict, format!("{}: {}", promise.name, promise.because)));
+    }
+    let cluster_reason = if verdict.verdict == VerdictKind::Unknown {
+        let advice = patience_advice(report).unwrap_or_default();
+        format!("{}{advice}", verdict.because)
+    } else {
+        format!("In highwater's own records: {}", verdict.because)
+    };
+    parts.push((verdict.verdict, cluster_reason));
     (verdict.verdict, verdict.because) = VerdictKind::with_reason(parts);
+    verdict.obligations.push(obligation);
+}
+
+/// Lists the program's promises first, and marks the others as those of highwater's own workload.
+fn add_program_promises(verdict: &mut Verdict, report: &Report) {
     let delivery = report.setup.delivery.words();
     verdict.promise = format!("The program writes each accepted record {delivery}.");
     for promise in verdict.promises.iter_mut().filter(|promise| promise.name != REAL_TEST) {
         promise.promised.insert_str(0, "for highwater's own records: ");
     }
     verdict.promises.splice(0..0, report.promises.iter().cloned());
-    verdict.obligations.push(under_fault);
-    verdict.not_checked.extend(longer_outages(report));
-    verdict.not_checked.extend(idle_times(report));
 }
 
 /// What was not checked because the program may have been idle during the faults.
-fn idle_times(report: &Report) -> Vec<String> {
+fn unchecked_while_idle(report: &Report) -> Vec<String> {
     let mut items = Vec::new();
     if report.setup.instances > 1 && report.setup.is_input_topic {
         items.push("whether an instance had records to process when a fault hit it alone".into());
@@ -136,13 +157,17 @@ fn idle_times(report: &Report) -> Vec<String> {
     items
 }
 
-/// It explains why later faults were not injected.
-fn late_resumption(report: &Report) -> Option<String> {
-    let resume_ms = report.faults.last()?.resume_ms.filter(|ms| *ms > report.setup.patience_ms)?;
-    Some(format!(" The program needed {} to resume; raise --patience.", duration(resume_ms)))
+/// A sentence for a program that took longer than `--patience` to resume after its last fault. That
+/// explains why later faults were not injected.
+fn patience_advice(report: &Report) -> Option<String> {
+    let resume_ms = report.faults.last()?.resume_ms?;
+    (resume_ms > report.setup.patience_ms).then(|| {
+        format!(" The program needed {} to resume; raise --patience.", duration(resume_ms))
+    })
 }
 
-fn under_fault(report: &Report) -> Obligation {
+/// The obligation that at least one fault took effect while the program accepted records.
+fn fault_during_input(report: &Report) -> Obligation {
     let tested =
         report.faults.iter().filter(|fault| fault.episode.is_confirmed && fault.accepted > 0);
     let status = match tested.count() {
@@ -152,7 +177,8 @@ fn under_fault(report: &Report) -> Obligation {
     Obligation { claim: Claim::FaultDuringInput, subject: String::new(), status }
 }
 
-fn longer_outages(report: &Report) -> Option<String> {
+/// A note for `not_checked` if no episode outlasted the default delivery timeout of producers.
+fn unchecked_long_outages(report: &Report) -> Option<String> {
     let episodes = report.faults.iter().map(|fault| &fault.episode);
     let longest_ms =
         episodes.filter_map(|episode| episode.healed_ms?.checked_sub(episode.from_ms)).max()?;
@@ -170,7 +196,8 @@ struct LogLine {
     text: String,
 }
 
-/// Of all instances, in the order of time. A log that is missing has no lines.
+/// Reads the logs of all instances, and merges them in the order of time. A missing log has no
+/// lines.
 fn read_logs(run: &RunDir, instances: u32) -> Vec<LogLine> {
     let mut lines = Vec::new();
     for number in 1..=instances {
@@ -178,22 +205,22 @@ fn read_logs(run: &RunDir, instances: u32) -> Vec<LogLine> {
         for line in String::from_utf8_lossy(&bytes).lines() {
             let Some((time, text)) = line.split_once('\t') else { continue };
             let Ok(at_ms) = time.parse::<u64>() else { continue };
-            lines.push(LogLine {
-                at_ms,
-                text: format!("{} i{number} {text:.300}", duration(at_ms)),
-            });
+            let text = format!("{} i{number} {text:.LINE_CHARACTERS_MAX$}", duration(at_ms));
+            lines.push(LogLine { at_ms, text });
         }
     }
     lines.sort_by_key(|line| line.at_ms);
     lines
 }
 
-/// The lines from the finding's fault, or its first lost record, to the finding. If they are too
-/// many, the first and the last ones that look like errors.
-fn excerpt(log: &[LogLine], finding: &Finding, report: &Report) -> Vec<String> {
-    let fault_ms = finding.fault.map_or(0, |fault| report.faults[fault].episode.from_ms);
-    let lost_ms = finding.sent_ms.filter(|_| finding.kind == Kind::Lost);
-    let from_ms = lost_ms.map_or(fault_ms, |(first_ms, _)| first_ms.min(fault_ms));
+/// The log lines from the finding's fault, or its first lost record, to the finding. If there are
+/// too many, it keeps the notable ones; if there are still too many, the first and the last.
+fn excerpt(log: &[LogLine], finding: &Finding, faults: &[FaultResult]) -> Vec<String> {
+    let fault_ms = finding.fault.map_or(0, |index| faults[index].episode.from_ms);
+    let from_ms = match (finding.kind, finding.sent_ms) {
+        (Kind::Lost, Some((first_sent_ms, _))) => first_sent_ms.min(fault_ms),
+        _ => fault_ms,
+    };
     let to_ms = finding.at_ms.map_or(u64::MAX, |at_ms| at_ms + LOG_MARGIN_MS);
     let during = log.iter().filter(|line| (from_ms..=to_ms).contains(&line.at_ms));
     let mut lines = Vec::from_iter(during.map(|line| line.text.clone()));
@@ -207,6 +234,7 @@ fn excerpt(log: &[LogLine], finding: &Finding, report: &Report) -> Vec<String> {
     lines
 }
 
+/// Whether the line looks like an error, or is a remark that highwater added to the log.
 fn is_notable(line: &str) -> bool {
     let line = line.to_ascii_lowercase();
     ["[highwater]", "error", "warn", "exception", "fail"].iter().any(|word| line.contains(word))

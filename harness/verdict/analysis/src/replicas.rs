@@ -54,18 +54,21 @@ struct Omitted(String);
 
 /// Compares the replicas of all logs in their files. `data_dir` returns the data directory of a
 /// node.
-pub fn compare(ended: &[FinalLog], data_dir: impl Fn(&str) -> PathBuf) -> ReplicaReport {
-    let nodes = ended.iter().flat_map(|log| log.nodes.iter().flatten());
-    let data_dirs: BTreeMap<&str, PathBuf> = nodes.map(|node| (&**node, data_dir(node))).collect();
+pub fn compare(logs: &[FinalLog], data_dir: impl Fn(&str) -> PathBuf) -> ReplicaReport {
+    let nodes = logs.iter().filter_map(|log| log.nodes.as_ref().ok()).flatten();
+    let data_dirs: BTreeMap<&str, PathBuf> =
+        nodes.map(|node| (node.as_str(), data_dir(node))).collect();
     let open = |log: &LogReplicas, node: &str| -> Result<Replica<'static>> {
         let mut batches = Batches::open(&directory_of(&data_dirs[node], &log.name())?)?;
-        Ok(Box::new(std::iter::from_fn(move || {
-            Some(batches.next().transpose()?.and_then(Stored::parse))
+        Ok(Box::new(std::iter::from_fn(move || match batches.next() {
+            Ok(Some(bytes)) => Some(Stored::parse(bytes)),
+            Ok(None) => None,
+            Err(error) => Some(Err(error)),
         })))
     };
     let mut report = ReplicaReport::default();
     std::thread::scope(|scope| {
-        let parts = ended.chunks(ended.len().div_ceil(THREADS_MAX).max(1));
+        let parts = logs.chunks(logs.len().div_ceil(THREADS_MAX).max(1));
         let threads: Vec<_> =
             parts.map(|part| scope.spawn(move || compare_all(part, open))).collect();
         for thread in threads {
@@ -77,23 +80,24 @@ pub fn compare(ended: &[FinalLog], data_dir: impl Fn(&str) -> PathBuf) -> Replic
     report
 }
 
+/// Compares the replicas of each log. `open` opens the replica of a log on a node.
 fn compare_all<'a>(
-    ended: &[FinalLog],
+    logs: &[FinalLog],
     open: impl Fn(&LogReplicas, &str) -> Result<Replica<'a>>,
 ) -> ReplicaReport {
     let mut report = ReplicaReport::default();
-    for ended in ended {
+    for final_log in logs {
         let mut compared = LogReplicas {
-            log: ended.log,
-            topic: ended.topic.clone(),
+            log: final_log.log,
+            topic: final_log.topic.clone(),
             nodes: Vec::new(),
             from: 0,
-            to: ended.end,
+            to: final_log.end,
             differences: Vec::new(),
             producer_epochs: Vec::new(),
             not_compared: None,
         };
-        match compare_one(&mut compared, ended, &open) {
+        match compare_one(&mut compared, final_log, &open) {
             Err(error) if error.is::<Omitted>() && compared.differences.is_empty() => {
                 report.omitted.push((compared.name(), error.to_string()));
             }
@@ -106,24 +110,30 @@ fn compare_all<'a>(
     report
 }
 
+/// Compares the replicas of one log, and writes the result to `compared`. After an error, that has
+/// the differences found so far.
 fn compare_one<'a>(
     compared: &mut LogReplicas,
-    ended: &FinalLog,
+    final_log: &FinalLog,
     open: impl Fn(&LogReplicas, &str) -> Result<Replica<'a>>,
 ) -> Result<()> {
-    if ended.cleanup == Cleanup::Compacted {
+    if final_log.cleanup == Cleanup::Compacted {
         anyhow::bail!(Omitted("each replica compacts its own log".into()));
     }
-    compared.nodes = ended.nodes.clone().map_err(anyhow::Error::msg)?;
+    compared.nodes = final_log.nodes.clone().map_err(anyhow::Error::msg)?;
     let mut cursors = Vec::new();
     for node in &compared.nodes {
-        let mut cursor =
-            Cursor { node, rest: open(compared, node)?, end: ended.end, batch: None, found: None };
+        let mut cursor = Cursor {
+            node,
+            rest: open(compared, node)?,
+            end: final_log.end,
+            batch: None,
+            difference: None,
+        };
         cursor.advance()?;
-        if matches!(ended.cleanup, Cleanup::Trimmed | Cleanup::Tiered) {
-            compared.from = compared
-                .from
-                .max(cursor.batch.as_ref().map_or(ended.end, |batch| batch.base_offset));
+        if matches!(final_log.cleanup, Cleanup::Trimmed | Cleanup::Tiered) {
+            let start = cursor.batch.as_ref().map_or(final_log.end, |batch| batch.base_offset);
+            compared.from = compared.from.max(start);
         }
         cursors.push(cursor);
     }
@@ -131,12 +141,12 @@ fn compare_one<'a>(
         cursors.iter().filter_map(|cursor| Some(cursor.batch.as_ref()?.base_offset)).min();
     compared.from = compared.from.max(first_offset.unwrap_or(0));
     let result = walk(&mut cursors, compared.from, &mut compared.producer_epochs);
-    compared.differences.extend(cursors.into_iter().filter_map(|cursor| cursor.found));
+    compared.differences.extend(cursors.into_iter().filter_map(|cursor| cursor.difference));
     let end = result?;
     anyhow::ensure!(
-        end >= ended.end || !compared.differences.is_empty(),
+        end >= final_log.end || !compared.differences.is_empty(),
         "all replicas end at offset {end}, below the high watermark {}",
-        ended.end
+        final_log.end
     );
     Ok(())
 }
@@ -150,15 +160,15 @@ fn walk(cursors: &mut [Cursor], from: i64, epochs: &mut Vec<ProducerEpoch>) -> R
             other.advance()?;
         }
     }
-    let (mut known, mut end) = (BTreeSet::new(), from);
+    let (mut known_epochs, mut end) = (BTreeSet::new(), from);
     loop {
         if first.next_offset() > from {
-            others.iter_mut().try_for_each(|other| other.follow(first))?;
+            others.iter_mut().try_for_each(|other| other.compare_with(first))?;
         }
         let Some(batch) = &first.batch else { return Ok(end) };
         end = end.max(batch.next_offset);
         if let Some((producer_id, producer_epoch)) = batch.producer
-            && known.insert((producer_id, producer_epoch))
+            && known_epochs.insert((producer_id, producer_epoch))
         {
             epochs.push(ProducerEpoch {
                 producer_id,
@@ -188,12 +198,12 @@ pub(crate) fn directory_of(data: &Path, name: &str) -> Result<PathBuf> {
 /// A position in a replica.
 struct Cursor<'a> {
     node: &'a str,
-    /// `None`: it has no further batch below `end`.
+    /// The current batch. `None`: the replica has no further one below `end`.
     batch: Option<Stored>,
     rest: Replica<'a>,
     end: i64,
     /// Where it differs from the first replica.
-    found: Option<ReplicaDifference>,
+    difference: Option<ReplicaDifference>,
 }
 
 impl Cursor<'_> {
@@ -202,18 +212,19 @@ impl Cursor<'_> {
         Ok(())
     }
 
+    /// The end of the current batch; `i64::MAX` after the last one.
     fn next_offset(&self) -> i64 {
         self.batch.as_ref().map_or(i64::MAX, |batch| batch.next_offset)
     }
 
     /// Compares its batches with the present one of the first replica, up to the end of that batch.
-    fn follow(&mut self, first: &Cursor) -> Result<()> {
+    fn compare_with(&mut self, first: &Cursor) -> Result<()> {
         loop {
             let (own_end, first_end) = (self.next_offset(), first.next_offset());
             if self.batch != first.batch
                 || self.batch.as_ref().is_some_and(|batch| !batch.is_intact)
             {
-                self.differs(first, own_end.min(first_end));
+                self.record_difference(first, own_end.min(first_end));
             }
             if own_end <= first_end && self.batch.is_some() {
                 self.advance()?;
@@ -225,11 +236,11 @@ impl Cursor<'_> {
     }
 
     /// Records a difference below `next_offset`.
-    fn differs(&mut self, first: &Cursor, next_offset: i64) {
+    fn record_difference(&mut self, first: &Cursor, next_offset: i64) {
         let (left, right) = (&first.batch, &self.batch);
         let begins = [left, right].into_iter().flatten().map(|batch| batch.base_offset).min();
         let Some(begins) = begins else { return };
-        let known = self.found.get_or_insert_with(|| ReplicaDifference {
+        let known = self.difference.get_or_insert_with(|| ReplicaDifference {
             nodes: [first.node, self.node].map(str::to_string),
             first_offset: begins,
             last_offset: begins - 1,
@@ -297,7 +308,7 @@ pub fn check(report: &ReplicaReport) -> Check {
     let (verdict, because) = match (findings.is_empty(), not_compared) {
         (false, _) => (CheckVerdict::Invalid, None),
         (true, None) => (CheckVerdict::Valid, None),
-        (true, why) => (CheckVerdict::Unknown, why),
+        (true, Some(why)) => (CheckVerdict::Unknown, Some(why)),
     };
     let name = Kind::ReplicaDivergence.as_str().to_string();
     let count = findings.iter().map(|finding| finding.count).sum();

@@ -27,8 +27,11 @@ pub fn facts_of(run: &RunDir) -> Result<Facts> {
     if record.site != Some(Site::A) {
         return cluster_facts(run, record);
     }
-    let b = RunDir::with_file(&run.file(CLUSTER_B), "run.json");
-    let b = b.map(|b| cluster_facts(&b, b.read_json("run.json")?)).transpose()?;
+    // The run has a mirror, and this is the directory of its cluster A.
+    let b = match RunDir::with_file(&run.file(CLUSTER_B), "run.json") {
+        Some(run_b) => Some(cluster_facts(&run_b, run_b.read_json("run.json")?)?),
+        None => None,
+    };
     Ok(mirror::join(run, cluster_facts(run, record)?, b))
 }
 
@@ -80,7 +83,7 @@ fn cluster_facts(run: &RunDir, mut record: RunRecord) -> Result<Facts> {
     if losses.records.is_empty() {
         return Ok(facts);
     }
-    // The nodes' files may have been deleted since.
+    // The stored explanation is preferred: the nodes' files may have been deleted since.
     if run.file(lost_records::FILE).exists() {
         facts.forensics = Some(run.read_json(lost_records::FILE)?);
     } else {

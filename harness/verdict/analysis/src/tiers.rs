@@ -10,13 +10,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const BUCKETS_MAX: u64 = 300;
 
+/// What the report shows about tiered storage.
 pub fn summary(tiers: &TierFacts, facts: &Facts) -> Tiers {
     let tiered = || tiers.logs.iter().filter(|log| log.is_tiered);
-    let end_ms = tiered().filter_map(|log| Some(log.offsets.last()?.0)).max().unwrap_or(0);
+    let last_observations = tiered().filter_map(|log| log.offsets.last());
+    let end_ms = last_observations.map(|(at_ms, _)| *at_ms).max().unwrap_or(0);
     let bucket_ms = end_ms.div_ceil(BUCKETS_MAX).max(1_000);
+    // The size of a tier in all logs at the end of each bucket; `None` until each log was observed.
     let series = |size: fn(&TierOffsets) -> u64| {
-        let at = |at_ms| tiered().map(|log| Some(size(&offsets_at(&log.offsets, at_ms)?))).sum();
-        (1..=end_ms / bucket_ms).map(|bucket| at(bucket * bucket_ms)).collect()
+        let total_at =
+            |at_ms| tiered().map(|log| Some(size(&offsets_at(&log.offsets, at_ms)?))).sum();
+        (1..=end_ms / bucket_ms).map(|bucket| total_at(bucket * bucket_ms)).collect()
     };
     let last = |log: &LogTiers| {
         let (_, offsets) = *log.offsets.last()?;
@@ -31,7 +35,7 @@ pub fn summary(tiers: &TierFacts, facts: &Facts) -> Tiers {
         bucket_ms,
         local: series(TierOffsets::local),
         remote_only: series(TierOffsets::remote_only),
-        reads: reads(tiers.reads.iter()),
+        reads: summarize_reads(tiers.reads.iter()),
         reads_by_fault: reads_by_fault(&tiers.reads, &facts.verdict.faults),
         read_errors,
         searches: tiers.searches,
@@ -40,7 +44,7 @@ pub fn summary(tiers: &TierFacts, facts: &Facts) -> Tiers {
     }
 }
 
-fn reads<'a>(all: impl Iterator<Item = &'a HistoricalRead>) -> Reads {
+fn summarize_reads<'a>(all: impl Iterator<Item = &'a HistoricalRead>) -> Reads {
     let (mut reads, mut waits_ms) = (Reads::default(), Vec::new());
     for read in all {
         reads.count += 1;
@@ -50,10 +54,12 @@ fn reads<'a>(all: impl Iterator<Item = &'a HistoricalRead>) -> Reads {
         waits_ms.extend(read.first_remote_ms.map(|ms| ms.saturating_sub(read.began_ms)));
     }
     waits_ms.sort_unstable();
-    Reads { first_record_ms: waits_ms.get(waits_ms.len() / 2).copied(), ..reads }
+    let median_wait_ms = waits_ms.get(waits_ms.len() / 2).copied();
+    Reads { first_record_ms: median_wait_ms, ..reads }
 }
 
-/// A read belongs to each fault that was in effect when it began.
+/// Summarises the reads without a fault, and those under each kind of fault. A read belongs to each
+/// confirmed fault that was in effect when it began.
 fn reads_by_fault(all: &[HistoricalRead], faults: &[FaultRecord]) -> Vec<(String, Reads)> {
     let is_during = |read: &HistoricalRead, fault: &FaultRecord| {
         fault.confirmed_ms.and(fault.asked_ms).is_some_and(|from_ms| {
@@ -62,13 +68,16 @@ fn reads_by_fault(all: &[HistoricalRead], faults: &[FaultRecord]) -> Vec<(String
     };
     let undisturbed = all.iter().filter(|read| !faults.iter().any(|fault| is_during(read, fault)));
     let confirmed = faults.iter().filter(|fault| fault.confirmed_ms.is_some());
-    let each = BTreeSet::from_iter(confirmed.map(|fault| &fault.name)).into_iter().map(|name| {
+    let mut by_fault = vec![("no fault".to_owned(), summarize_reads(undisturbed))];
+    for name in BTreeSet::from_iter(confirmed.map(|fault| &fault.name)) {
         let named = || faults.iter().filter(|fault| fault.name == *name);
-        (name.clone(), reads(all.iter().filter(|read| named().any(|fault| is_during(read, fault)))))
-    });
-    std::iter::once(("no fault".to_owned(), reads(undisturbed))).chain(each).collect()
+        let during = all.iter().filter(|read| named().any(|fault| is_during(read, fault)));
+        by_fault.push((name.clone(), summarize_reads(during)));
+    }
+    by_fault
 }
 
+/// How each broker whose disk was destroyed rebuilt its replicas.
 fn rebuilds(tiers: &TierFacts, facts: &Facts) -> Vec<Rebuild> {
     let faults = facts.verdict.faults.iter();
     let wipes =

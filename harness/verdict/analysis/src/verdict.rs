@@ -75,13 +75,15 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     if let Some(because) = &record.cut {
         checker.history_is_truncated(because);
     }
-    for log in replicas.iter().flat_map(|report| &report.logs) {
+    for log in replicas.iter().flat_map(|compared| &compared.logs) {
         checker.producer_epochs(log.log, &log.producer_epochs);
     }
     let mut report = checker.finish();
-    report
-        .checks
-        .extend(replicas.as_ref().filter(|report| !report.logs.is_empty()).map(replicas::check));
+    if let Some(compared) = &replicas
+        && !compared.logs.is_empty()
+    {
+        report.checks.push(replicas::check(compared));
+    }
     let mut measured = measure.finish(&faults, &observations);
     let judgement = judge::judge(judge::Inputs {
         expected: expected(&record),
@@ -100,22 +102,14 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         driver_failures: &record.driver_failures,
     });
     let reached: Vec<Reached> = reached::reached(&report, &measured, &faults, &observations);
-    let losses = losses::loss_windows(
+    let loss_windows = losses::loss_windows(
         &report.checks,
         &report.lost,
         &report.facts.topics,
         &faults,
         &observations,
     );
-    let mut warnings = record.warnings.clone();
-    warnings.extend(record.driver_failures.iter().map(|failure| {
-        format!("{failure}; outages and latencies after that do not describe the cluster")
-    }));
-    warnings.extend(pause_warning(&report.facts.harness_pauses));
-    if measured.service.has_event_in_warm_up {
-        warnings.push(objectives::EVENT_IN_WARM_UP.into());
-    }
-    warnings.extend(report.warnings.iter().cloned());
+    let warnings = collect_warnings(&record, &report, &measured);
     let doubt = doubt(&record, &report.counts, &judgement.obligations);
     let objectives = objectives::judge(&record.objectives, &measured.service, doubt);
     let verdict = Verdict {
@@ -142,7 +136,7 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         faults,
         absent: record.absent.clone(),
         recoveries: measured.recoveries.clone(),
-        losses,
+        losses: loss_windows,
         reached,
         warnings,
         injections: judgement.injections,
@@ -152,11 +146,11 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         harness_pauses: report.facts.harness_pauses.clone(),
     };
     metrics.missing = record.metrics_missing.clone();
-    metrics.alerts = alerts::held_against(&metrics);
+    metrics.alerts = alerts::evaluate(&metrics);
     metrics.undetected = alerts::undetected(&metrics.alerts, &verdict);
     let (run, brokers) = (record.run, record.brokers.clone());
     let (gaps, controllers) = (std::mem::take(&mut measured.gaps), record.controllers.clone());
-    let mut facts = facts(record, verdict, measured, &report.facts, observations, metrics);
+    let mut facts = base_facts(record, verdict, measured, &report.facts, observations, metrics);
     facts.overlapping_faults = judgement.overlapping_faults;
     facts.loss_context.rulings = judgement.lost_writes;
     outage_incidents::add(&mut facts, &gaps, &report.facts.topics, &controllers);
@@ -164,6 +158,23 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     let starts = report.facts.logs.iter().filter_map(|log| Some((log.log, log.start?))).collect();
     let losses = Losses { run, records: report.lost, topics: report.facts.topics, starts, brokers };
     Analysis { facts, losses }
+}
+
+fn collect_warnings(
+    record: &RunRecord,
+    report: &checker::Report,
+    measured: &Measured,
+) -> Vec<String> {
+    let mut warnings = record.warnings.clone();
+    warnings.extend(record.driver_failures.iter().map(|failure| {
+        format!("{failure}; outages and latencies after that do not describe the cluster")
+    }));
+    warnings.extend(pause_warning(&report.facts.harness_pauses));
+    if measured.service.has_event_in_warm_up {
+        warnings.push(objectives::EVENT_IN_WARM_UP.into());
+    }
+    warnings.extend(report.warnings.iter().cloned());
+    warnings
 }
 
 /// Whether the measurements are those of the planned load under the planned faults.
@@ -219,7 +230,8 @@ fn pause_warning(pauses: &[HarnessPause]) -> Option<String> {
     })
 }
 
-fn facts(
+/// The facts that need no further analysis. The callers fill in the fields that are left empty.
+fn base_facts(
     record: RunRecord,
     verdict: Verdict,
     measured: Measured,
@@ -230,7 +242,10 @@ fn facts(
     let topics: BTreeMap<String, TopicSettings> = history
         .topics
         .iter()
-        .filter_map(|topic| Some((topic.name.clone(), topic.settings.last()?.1.clone())))
+        .filter_map(|topic| {
+            let (_, latest) = topic.settings.last()?;
+            Some((topic.name.clone(), latest.clone()))
+        })
         .collect();
     let producers: Vec<ProducerSettings> =
         history.producers.iter().map(|producer| producer.settings.clone()).collect();
@@ -298,6 +313,7 @@ fn settings_summary(
     words.join(" ")
 }
 
+/// The command that the report suggests to run next.
 fn next_step(record: &RunRecord, verdict: &Verdict) -> Option<String> {
     if record.repair.is_some() {
         return record.repair.clone();
@@ -305,6 +321,6 @@ fn next_step(record: &RunRecord, verdict: &Verdict) -> Option<String> {
     if !verdict.defects.is_empty() {
         return None;
     }
-    let compared = record.plan == plan::shipped::DEFAULT_PLAN;
-    compared.then(|| "highwater compare   (what does each setting cost?)".to_string())
+    let is_default_plan = record.plan == plan::shipped::DEFAULT_PLAN;
+    is_default_plan.then(|| "highwater compare   (what does each setting cost?)".to_string())
 }

@@ -13,6 +13,8 @@ use std::io::{Read, Write};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
+const PIECE_BYTES: usize = 1 << 18;
+
 /// Wall time and CPU time: on a busy machine only the latter measures one core.
 #[derive(Clone, Copy)]
 struct Stopwatch {
@@ -54,7 +56,7 @@ fn shape(operations: u64, transactions: bool) -> Shape {
 
 fn main() {
     if std::env::args().any(|word| word == "--memory") {
-        return judge_stdin();
+        return check_stdin();
     }
     let sizes: Vec<u64> = std::env::args().filter_map(|word| word.parse().ok()).collect();
     let is_name = |word: &String| word.chars().all(|char| char.is_ascii_lowercase());
@@ -97,28 +99,28 @@ fn measure(name: &str, shape: Shape) {
     let mut reader = Reader::new();
     let mut operation = Operation::default();
     let mut lines = 0u64;
-    for piece in text.as_bytes().chunks(1 << 18) {
+    for piece in text.as_bytes().chunks(PIECE_BYTES) {
         reader.feed(piece);
         while reader.next(&mut operation).expect("what was written") {
             lines += 1;
         }
     }
-    say("read", operations, began);
+    print_rate("read", operations, began);
     assert!(lines > 0);
 
     let began = Stopwatch::now();
     let mut reader = Reader::new();
     let mut checker = OperationChecker::new(Options::default());
-    for piece in text.as_bytes().chunks(1 << 18) {
+    for piece in text.as_bytes().chunks(PIECE_BYTES) {
         reader.feed(piece);
         while reader.next(&mut operation).expect("what was written") {
             checker.feed(&operation);
         }
     }
     let report = checker.finish(reader.names());
-    say("EDN to verdict", operations, began);
+    print_rate("EDN to verdict", operations, began);
     let records = (report.counts.ok + report.counts.info + report.counts.fail) as f64;
-    let peak = peak_bytes_of_another(text.as_bytes()) as f64;
+    let peak = peak_bytes_in_child(text.as_bytes()) as f64;
     println!(
         "    {} polled of {records:.0} records; at most {:.0} MB: {:.0} bytes for each operation, \
          or {:.0} for each record",
@@ -127,7 +129,7 @@ fn measure(name: &str, shape: Shape) {
         peak / operations,
         peak / records
     );
-    tell(&report, shape);
+    check_report(&report, shape);
 
     let (history, names, _) = model::history::edn::read(text.as_bytes()).expect("what was written");
     drop(text);
@@ -136,13 +138,13 @@ fn measure(name: &str, shape: Shape) {
     for operation in &history {
         checker.feed(operation);
     }
-    say("  fed", operations, began);
+    print_rate("  fed", operations, began);
     let report = checker.finish(&names);
-    say("operations to verdict", operations, began);
-    tell(&report, shape);
+    print_rate("operations to verdict", operations, began);
+    check_report(&report, shape);
 }
 
-fn say(what: &str, operations: f64, began: Stopwatch) {
+fn print_rate(what: &str, operations: f64, began: Stopwatch) {
     let wall = began.at.elapsed().as_secs_f64();
     let processor = (Stopwatch::now().processor_ns - began.processor_ns) as f64 / 1e9;
     let seconds = if processor > 0.0 { processor } else { wall };
@@ -152,7 +154,8 @@ fn say(what: &str, operations: f64, began: Stopwatch) {
     );
 }
 
-fn tell(report: &OperationReport, shape: Shape) {
+/// Prints the anomalies, and asserts that only an interleaved history has invalid checks.
+fn check_report(report: &OperationReport, shape: Shape) {
     for check in report.checks.iter().filter(|check| check.count > 0) {
         println!("    {} {} ({:?})", check.count, check.name, check.verdict);
     }
@@ -161,7 +164,7 @@ fn tell(report: &OperationReport, shape: Shape) {
 }
 
 /// The peak memory of a separate process that only checks this history.
-fn peak_bytes_of_another(text: &[u8]) -> u64 {
+fn peak_bytes_in_child(text: &[u8]) -> u64 {
     let program = std::env::current_exe().expect("a program that runs");
     let mut command = Command::new(program);
     command.arg("--memory").stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -171,11 +174,12 @@ fn peak_bytes_of_another(text: &[u8]) -> u64 {
     String::from_utf8_lossy(&output.stdout).trim().parse().unwrap_or(0)
 }
 
-fn judge_stdin() {
+/// Runs in the child process: checks the history on stdin, and prints the peak memory in bytes.
+fn check_stdin() {
     let mut reader = Reader::new();
     let mut checker = OperationChecker::new(Options::default());
     let mut operation = Operation::default();
-    let mut piece = vec![0; 1 << 18];
+    let mut piece = vec![0; PIECE_BYTES];
     loop {
         let length = std::io::stdin().read(&mut piece).expect("a pipe");
         if length == 0 {
@@ -190,7 +194,7 @@ fn judge_stdin() {
     println!("{}", resident_kilobytes("VmHWM") * 1024);
 }
 
-/// A value of this process; 0 if the system does not report it.
+/// A field of `/proc/self/status`; 0 if the system does not report it.
 fn resident_kilobytes(what: &str) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find(|line| line.starts_with(what)).unwrap_or_default();

@@ -54,17 +54,17 @@ struct TimeSpent {
 }
 
 impl TimeSpent {
-    fn add<T>(&mut self, work: impl FnOnce() -> T) -> T {
-        let (began, cpu) = (Instant::now(), cpu());
+    fn measure<T>(&mut self, work: impl FnOnce() -> T) -> T {
+        let (began, cpu_before_ns) = (Instant::now(), cpu_ns());
         let result = work();
-        self.cpu += Duration::from_nanos(self::cpu() - cpu);
+        self.cpu += Duration::from_nanos(cpu_ns() - cpu_before_ns);
         self.wall += began.elapsed();
         result
     }
 }
 
 /// CPU time of this thread, in nanoseconds.
-fn cpu() -> u64 {
+fn cpu_ns() -> u64 {
     let line = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     line.split(' ').next().and_then(|first| first.parse().ok()).unwrap_or(0)
 }
@@ -97,10 +97,10 @@ fn new_checker(memory_mib_max: Option<u64>, tally: &Tally) -> Checker {
     Checker::with_spill(options, Box::new(Measured { file, end }))
 }
 
-fn take(decoder: &mut Decoder, checker: &mut Checker, piece: &[u8], tally: &mut Tally) {
+fn feed_piece(decoder: &mut Decoder, checker: &mut Checker, piece: &[u8], tally: &mut Tally) {
     tally.bytes += piece.len() as u64;
     let mut checking = tally.checking;
-    checking.add(|| {
+    checking.measure(|| {
         decoder.feed(piece);
         while let Some((time, event)) = decoder.next().expect("a valid history") {
             count(&event, tally);
@@ -118,20 +118,20 @@ fn count(event: &Event, tally: &mut Tally) {
     }
 }
 
-fn generated(shape: Shape, memory_mib_max: Option<u64>) -> Tally {
+fn check_generated(shape: Shape, memory_mib_max: Option<u64>) -> Tally {
     let mut tally = Tally::default();
     let (mut decoder, mut checker) = (Decoder::new(), new_checker(memory_mib_max, &tally));
     let mut generator = Generator::new(shape);
     let mut piece = Vec::new();
     loop {
         piece.clear();
-        let more = tally.generating.add(|| generator.piece(PIECE_BYTES, &mut piece));
-        take(&mut decoder, &mut checker, &piece, &mut tally);
+        let more = tally.generating.measure(|| generator.append_piece(PIECE_BYTES, &mut piece));
+        feed_piece(&mut decoder, &mut checker, &piece, &mut tally);
         if !more {
             break;
         }
     }
-    let report = tally.finishing.add(|| checker.finish());
+    let report = tally.finishing.measure(|| checker.finish());
     assert_eq!((report.counts.ok, report.counts.ok_read), (shape.records, shape.records));
     assert_eq!(report.counts.polled, 3 * shape.records);
     for check in &report.checks {
@@ -140,14 +140,14 @@ fn generated(shape: Shape, memory_mib_max: Option<u64>) -> Tally {
     tally
 }
 
-fn stored(path: &str, memory_mib_max: Option<u64>) -> Tally {
+fn check_stored(path: &str, memory_mib_max: Option<u64>) -> Tally {
     let bytes = std::fs::read(path).expect("the history can be read");
     let mut tally = Tally::default();
     let (mut decoder, mut checker) = (Decoder::new(), new_checker(memory_mib_max, &tally));
     for piece in bytes.chunks(PIECE_BYTES) {
-        take(&mut decoder, &mut checker, piece, &mut tally);
+        feed_piece(&mut decoder, &mut checker, piece, &mut tally);
     }
-    tally.finishing.add(|| checker.finish());
+    tally.finishing.measure(|| checker.finish());
     tally
 }
 
@@ -158,7 +158,7 @@ fn peak_memory_mib() -> u64 {
     line.trim().trim_end_matches(" kB").parse::<u64>().unwrap_or(0) / 1024
 }
 
-fn row(name: &str, tally: &Tally) {
+fn print_row(name: &str, tally: &Tally) {
     let wall = tally.checking.wall + tally.finishing.wall;
     let cpu = tally.checking.cpu + tally.finishing.cpu;
     let operations = (tally.sends + tally.polled) as f64;
@@ -222,8 +222,8 @@ fn main() {
         } else if let Ok(records) = argument.parse::<u64>() {
             shape.records = records;
         } else {
-            return row("stored", &stored(argument, memory_mib_max));
+            return print_row("stored", &check_stored(argument, memory_mib_max));
         }
     }
-    row(&arguments.join(" "), &generated(shape, memory_mib_max));
+    print_row(&arguments.join(" "), &check_generated(shape, memory_mib_max));
 }

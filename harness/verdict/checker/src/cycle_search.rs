@@ -12,14 +12,14 @@ use model::history::{Event, LogRef, RecordId, Session, Time};
 use model::operation::{Atom, Names};
 
 pub(crate) struct CycleSearch {
-    events: OperationConverter,
+    converter: OperationConverter,
     checker: OperationChecker,
 }
 
 impl Default for CycleSearch {
     fn default() -> CycleSearch {
         CycleSearch {
-            events: OperationConverter::without_moves(),
+            converter: OperationConverter::without_moves(),
             checker: OperationChecker::new(Options {
                 reads_apart: true,
                 is_part: true,
@@ -30,54 +30,59 @@ impl Default for CycleSearch {
 }
 
 impl CycleSearch {
-    /// `reads_committed`: whether a reader is read_committed.
+    /// Checks the next event. `reads_committed` tells whether a reader is read_committed.
     pub(crate) fn feed(
         &mut self,
         time: &Time,
         event: &Event,
         reads_committed: impl Fn(Session) -> bool,
     ) {
-        let CycleSearch { events, checker } = self;
+        let CycleSearch { converter, checker } = self;
         if let Event::Polled { reader, .. } | Event::Reader { reader, .. } = event
-            && !(events.reads_in_transaction(*reader) && reads_committed(*reader))
+            && !(converter.reads_in_transaction(*reader) && reads_committed(*reader))
         {
             return;
         }
-        events.feed(time, event, |operation| checker.feed(operation));
+        converter.feed(time, event, |operation| checker.feed(operation));
     }
 
-    /// The kinds that only operations reveal. Cycles of writes are reported as allowed, since Kafka
-    /// permits them; all others contain no write-write dependency.
-    pub(crate) fn finish(mut self, name: impl Fn(LogRef) -> String) -> Vec<Check> {
+    /// Returns the checks of the kinds that only operations reveal. Cycles of writes are reported
+    /// as allowed, since Kafka permits them; all others contain no write-write dependency.
+    pub(crate) fn finish(mut self, topic_name: impl Fn(LogRef) -> String) -> Vec<Check> {
         let checker = &mut self.checker;
-        self.events.finish(|operation| checker.feed(operation));
+        self.converter.finish(|operation| checker.feed(operation));
         let report = self.checker.finish(&Names::default());
         let is_wanted = |check: &Check| {
             let kind = Kind::from_name(&check.name);
             kind.is_some_and(|kind| kind.scope() == Scope::Operations || kind.is_cycle())
         };
         let checks = report.checks.into_iter().filter(is_wanted);
-        checks.map(|check| with_logs(check, &name)).collect()
+        checks.map(|check| restore_names(check, &topic_name)).collect()
     }
 }
 
-/// Converts keys and values back to logs and records.
-fn with_logs(mut check: Check, name: &impl Fn(LogRef) -> String) -> Check {
-    let number = |key: LogRef| number_of(key).and_then(Atom::number);
-    let log = |key: LogRef| number(key).and_then(log_of).unwrap_or(key);
+/// Converts the keys and values in a check back to the logs and records of the history.
+fn restore_names(mut check: Check, topic_name: &impl Fn(LogRef) -> String) -> Check {
     for finding in &mut check.findings {
-        finding.log = log(finding.log);
-        finding.topic = name(finding.log);
-        finding.ids.iter_mut().for_each(name_record);
+        finding.log = original_log(finding.log);
+        finding.topic = topic_name(finding.log);
+        finding.ids.iter_mut().for_each(restore_id);
         for step in &mut finding.cycle {
-            step.log = step.log.map(log);
+            step.log = step.log.map(original_log);
         }
-        finding.evidence.iter_mut().filter_map(|step| step.id.as_mut()).for_each(name_record);
+        finding.evidence.iter_mut().filter_map(|step| step.id.as_mut()).for_each(restore_id);
     }
     check
 }
 
-fn name_record(id: &mut RecordId) {
+/// The operation checker packs a numeric key into a `LogRef`. Returns the log that has this key.
+fn original_log(packed: LogRef) -> LogRef {
+    let key = number_of(packed).and_then(Atom::number);
+    key.and_then(log_of).unwrap_or(packed)
+}
+
+/// The operation checker stores a value as the sequence. Restores the id of the value's record.
+fn restore_id(id: &mut RecordId) {
     let value = i64::try_from(id.sequence).ok().and_then(Atom::number);
     *id = value.and_then(id_of).unwrap_or(*id);
 }

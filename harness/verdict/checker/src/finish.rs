@@ -20,6 +20,9 @@ use model::text::number;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Stands for an offset that is not known, as in Kafka's protocol.
+const UNKNOWN_OFFSET: i64 = -1;
+
 /// The result for one kind of anomaly.
 #[derive(Default)]
 struct Answer {
@@ -47,7 +50,7 @@ impl Checker {
     pub fn finish(mut self) -> Report {
         let cycles = self.cycles.take();
         let covered: Vec<_> = (0..self.logs.len()).map(|index| self.coverage(index)).collect();
-        let incomplete = self.incomplete(&covered);
+        let incomplete = self.why_incomplete(&covered);
         let holes = vec![OnceCell::new(); self.logs.len()];
         let sizes: Option<Vec<u64>> =
             self.producers.values().map(|producer| producer.settings.record_bytes).collect();
@@ -59,14 +62,7 @@ impl Checker {
         let open_sends = std::mem::take(&mut sweep.open_sends);
         let in_either_topic = sweep.losses.in_either_topic;
         let mut losses = analysis.losses(std::mem::take(&mut sweep.losses));
-        let no_evidence = match counts.ok + counts.unacknowledged + counts.read {
-            0 => Some("nothing was acknowledged and nothing was read"),
-            // Their records can be lost or repeated without a finding.
-            _ if self.sent_without_send > 0 => {
-                Some("the history is incomplete: it has outcomes without their sends")
-            }
-            _ => (counts.polled == 0).then_some("no reader received any record"),
-        };
+        let no_evidence = self.why_no_evidence(&counts);
         let mut checks: Vec<Check> = Kind::all()
             .filter_map(|kind| {
                 let answer = match kind {
@@ -85,19 +81,12 @@ impl Checker {
         let facts = analysis.facts(&counts, &open_sends);
         let mut warnings = self.warnings();
         if in_either_topic > 0 {
-            warnings.push(format!(
-                "{} {} acknowledged while the topic was being re-created, and {} missing from the \
-                 new topic: {} may have been written to the deleted one",
-                count_of(in_either_topic, "record"),
-                prose::were(in_either_topic),
-                prose::are(in_either_topic),
-                if in_either_topic == 1 { "it" } else { "they" },
-            ));
+            warnings.push(either_topic_warning(in_either_topic));
         }
         let lost = losses.records;
         let report = Report { checks, counts, facts, warnings, lost };
-        match self.failed() {
-            Some(because) => unanswered(report, &because),
+        match self.why_failed() {
+            Some(because) => make_unknown(report, &because),
             None => report,
         }
     }
@@ -108,11 +97,23 @@ impl Checker {
     }
 
     /// Why the checker cannot answer anything; `None`: it can.
-    fn failed(&self) -> Option<String> {
-        self.records.failed().or_else(|| self.offsets.failed())
+    fn why_failed(&self) -> Option<String> {
+        self.records.why_failed().or_else(|| self.offsets.why_failed())
     }
 
-    /// The final passes that cover a log, or why there are too few.
+    /// Why the history says nothing about records; `None`: it does.
+    fn why_no_evidence(&self, counts: &Counts) -> Option<&'static str> {
+        if counts.ok + counts.unacknowledged + counts.read == 0 {
+            return Some("nothing was acknowledged and nothing was read");
+        }
+        // A record without a send can be lost or repeated without a finding.
+        if self.sent_without_send > 0 {
+            return Some("the history is incomplete: it has outcomes without their sends");
+        }
+        (counts.polled == 0).then_some("no reader received any record")
+    }
+
+    /// The final passes that cover a log, as a mask with one bit each, or why there are too few.
     fn coverage(&self, index: usize) -> Result<u16, String> {
         let state = &self.logs[index];
         if self.is_deleted(state.log) {
@@ -127,7 +128,7 @@ impl Checker {
         };
         let mut mask = 0;
         let mut readers = BTreeSet::new();
-        let mut short = None;
+        let mut stopped_at = None;
         for pass in &self.passes.list {
             let Some(position) = pass.positions().get(index) else { continue };
             let coverage = position.coverage;
@@ -143,7 +144,7 @@ impl Checker {
             // If the reader reported no end of the log, the pass is as complete as it says.
             let reached = coverage.end.map_or(bounds.end, |end| end.max(coverage.reached));
             if reached < bounds.end {
-                short = Some(reached);
+                stopped_at = Some(reached);
                 continue;
             }
             mask |= pass.finals();
@@ -157,14 +158,15 @@ impl Checker {
             readers.len(),
             independent_readers(self.options.final_readers)
         );
-        if let Some(reached) = short {
+        if let Some(reached) = stopped_at {
             because +=
                 &format!(", one stopped at offset {reached}, but the log ends at {}", bounds.end);
         }
         Err(because)
     }
 
-    fn incomplete(&self, covered: &[Result<u16, String>]) -> Option<String> {
+    /// Names the first log with writes whose final reads are incomplete, and counts the others.
+    fn why_incomplete(&self, covered: &[Result<u16, String>]) -> Option<String> {
         let mut first = None;
         let mut others = 0u64;
         for (state, covered) in self.logs.iter().zip(covered) {
@@ -190,21 +192,32 @@ impl Checker {
 
     fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        let mut say = |count: u64, what: &str| {
+        let mut warn = |count: u64, what: &str| {
             if count > 0 {
                 warnings.push(format!("the history contains {} {what}", number(count)));
             }
         };
-        say(self.sent_without_send, "outcomes without a send");
-        say(self.repeated_events, "repeated sends or outcomes");
-        say(self.negative_offsets, "invalid offsets");
-        say(self.operations, "operations of another tool, which were ignored");
+        warn(self.sent_without_send, "outcomes without a send");
+        warn(self.repeated_events, "repeated sends or outcomes");
+        warn(self.negative_offsets, "invalid offsets");
+        warn(self.operations, "operations of another tool, which were ignored");
         warnings
     }
 }
 
-/// The report if some records could not be tracked: every finding could be wrong.
-fn unanswered(mut report: Report, because: &str) -> Report {
+fn either_topic_warning(count: u64) -> String {
+    format!(
+        "{} {} acknowledged while the topic was being re-created, and {} missing from the new \
+         topic: {} may have been written to the deleted one",
+        count_of(count, "record"),
+        prose::were(count),
+        prose::are(count),
+        if count == 1 { "it" } else { "they" },
+    )
+}
+
+/// Makes every check unknown. If some records could not be tracked, every finding could be wrong.
+fn make_unknown(mut report: Report, because: &str) -> Report {
     for check in &mut report.checks {
         check.verdict = CheckVerdict::Unknown;
         check.because = Some(because.to_owned());
@@ -223,7 +236,7 @@ fn unanswered(mut report: Report, because: &str) -> Report {
 }
 
 impl FinalAnalysis<'_> {
-    /// `None`: the history has no events that this kind is about.
+    /// The result for one kind; `None`: the history has no events that this kind is about.
     fn answer_to(&self, kind: Kind, sweep: &mut sweep::Sweep) -> Option<Answer> {
         let checker = self.checker;
         match kind.scope() {
@@ -262,7 +275,7 @@ impl FinalAnalysis<'_> {
         }
     }
 
-    /// `u64::MAX`: the history does not say.
+    /// When the healing of the faults began; `u64::MAX` if the history does not say.
     fn faults_ended_ms(&self) -> u64 {
         let healed = self.checker.facts.phases.iter().find(|(_, phase)| *phase == Phase::Heal);
         healed.map_or(u64::MAX, |(at_ms, _)| *at_ms)
@@ -301,10 +314,11 @@ impl FinalAnalysis<'_> {
         None
     }
 
-    /// `no_evidence`: why the history says nothing about records.
+    /// Gives an answer its verdict. `no_evidence` is why the history says nothing about records.
     fn check(&self, kind: Kind, answer: Answer, no_evidence: Option<&str>) -> Check {
         let unknown = answer.unknown.or_else(|| self.why_unknown(kind, answer.count, no_evidence));
         let verdict = match (kind, answer.count, &unknown) {
+            // Unseen records may be late, so they never make a check invalid.
             (Kind::Unseen, 0, _) => CheckVerdict::Valid,
             (Kind::Unseen, 1.., _) => CheckVerdict::Unknown,
             (_, 1.., _) => CheckVerdict::Invalid,

@@ -14,6 +14,10 @@
 //! `feed` applies each event to `storage` and `state`; `finish` derives the findings from them.
 //! [`operations`] checks histories of Jepsen's operations, and `cycle_search` passes transactions
 //! to it.
+//!
+//! A *log* is one partition. A *reader* is a consumer, and a *pass* is one of its reads through the
+//! logs; the *final* passes follow the healing of all faults. Inside the checker, a log is known by
+//! its index in `Checker::logs`, and a record by a number, its *slot*.
 
 mod cycle_search;
 mod feed;
@@ -49,6 +53,9 @@ use storage::log_table::{Conflict, FOREIGN, Gap, LogTable, OffsetPages};
 use storage::pages::{Backing, OpenBytes, SharedBacking};
 use storage::records::{self, Records, SendState, Slot};
 pub use storage::spill::{Spill, SpillError};
+
+/// The most partitions of a topic that are added in advance. Others are added at their first event.
+const DECLARED_PARTITIONS_MAX: u32 = 100_000;
 
 /// Whether a client library has given up a send after its timeout, as with librdkafka's
 /// `MessageTimedOut`, Java's `TimeoutException` and franz-go's `ErrRecordTimeout`.
@@ -143,35 +150,41 @@ struct Trim {
     at_ms: u32,
 }
 
+/// What the history has shown about one log so far.
 struct LogState {
     log: LogRef,
     table: LogTable,
+    /// The offsets that readers passed without receiving a record.
     gaps: Vec<Gap>,
     backward: Vec<Backward>,
-    /// By offset.
+    /// The corrupted records and the phantoms, each by offset.
     corrupted: BTreeMap<i64, Sighting>,
     phantoms: BTreeMap<i64, Sighting>,
+    /// The number of records without this run's stamp.
     foreign: u64,
+    /// The numbers of all sends, of acknowledged ones, and of those with acks=0.
     sent: u64,
     ok: u64,
     unacknowledged: u64,
     deliveries: Deliveries,
     first_ok_ms: Option<u32>,
     last_ok_ms: Option<u32>,
-    /// [`LogFacts::last_write_ms`]
+    /// See [`LogFacts::last_write_ms`].
     last_write_ms: Option<u32>,
     in_flight: InFlight,
-    /// [`LogFacts::replicated_ms`]
+    /// See [`LogFacts::replicated_ms`].
     replicated_ms: Vec<(u64, u64)>,
+    /// The bounds after all faults were healed; `None`: they were not determined.
     settled: Option<Bounds>,
     /// The highest log start offset that was recorded.
     start_max: i64,
     /// Each rise of `start_max`.
     trims: Vec<Trim>,
+    /// After healing, every broker reported that the partition does not exist.
     has_vanished: bool,
     /// DeleteRecords removed the records below this offset.
     deleted_before: i64,
-    /// Except these: the log start offset had passed them before a request.
+    /// Offsets below `deleted_before` that the log start offset had passed before a request.
     not_deleted: Vec<std::ops::Range<i64>>,
     /// The producer epochs found in the log's own batches, if they were read.
     producer_epochs: Vec<ProducerEpoch>,
@@ -183,7 +196,7 @@ impl LogState {
             && !self.not_deleted.iter().any(|range| range.contains(&offset))
     }
 
-    fn starts_at(&mut self, start: i64, high_watermark: i64, at_ms: u32) {
+    fn observe_start(&mut self, start: i64, high_watermark: i64, at_ms: u32) {
         if start > self.start_max {
             self.start_max = start;
             self.trims.push(Trim {
@@ -193,6 +206,18 @@ impl LogState {
                 at_ms,
             });
         }
+    }
+
+    /// Stores the bounds after healing, which may be reported more than once.
+    fn set_settled(&mut self, leader_epoch: i32, start: i64, end: i64, at_ms: u32) {
+        let mut bounds = Bounds { leader_epoch, start, end, at_ms, has_new_epoch: false };
+        if let Some(earlier) = self.settled {
+            // A new leader may still have records that its predecessor had deleted when the final
+            // readers began.
+            bounds.start = start.max(earlier.start.min(end));
+            bounds.has_new_epoch = earlier.has_new_epoch || earlier.leader_epoch != leader_epoch;
+        }
+        self.settled = Some(bounds);
     }
 
     /// The highest log end offset that a replica can have had: it may also have had records that
@@ -213,6 +238,7 @@ pub struct Checker {
     log_index: FxHashMap<LogRef, u32>,
     topics: BTreeMap<u32, TopicFacts>,
     producers: BTreeMap<u32, ProducerFacts>,
+    /// The names of the readers, by session.
     readers: BTreeMap<u32, String>,
     passes: Passes,
     transactions: Transactions,
@@ -226,8 +252,9 @@ pub struct Checker {
     counts: Counts,
     now_ms: u32,
     now_ns: u64,
-    /// Outcomes without a send, and repeated sends or outcomes.
+    /// The number of outcomes without a send.
     sent_without_send: u64,
+    /// The number of repeated sends or outcomes.
     repeated_events: u64,
     negative_offsets: u64,
     /// Operations of another tool, which are ignored.
@@ -237,15 +264,15 @@ pub struct Checker {
 impl Checker {
     /// A checker that keeps everything in memory.
     pub fn new(options: Options) -> Checker {
-        Checker::with(options, None)
+        Checker::with_optional_spill(options, None)
     }
 
     /// A checker that writes to `spill` what exceeds its memory limit.
     pub fn with_spill(options: Options, spill: Box<dyn Spill>) -> Checker {
-        Checker::with(options, Some(spill))
+        Checker::with_optional_spill(options, Some(spill))
     }
 
-    fn with(options: Options, spill: Option<Box<dyn Spill>>) -> Checker {
+    fn with_optional_spill(options: Options, spill: Option<Box<dyn Spill>>) -> Checker {
         let open = OpenBytes::with_limit(options.memory_bytes_max);
         let packed_bytes_max = options.memory_bytes_max - open.records - open.offsets;
         let backing = SharedBacking::new(Backing::new(spill, packed_bytes_max));
@@ -280,13 +307,13 @@ impl Checker {
         &self.counts
     }
 
-    /// The history is truncated: records without a send are then unknown instead of phantoms.
+    /// Marks the history as truncated. Records without a send are then unknown, not phantoms.
     pub fn history_is_truncated(&mut self, because: &str) {
         self.facts.cut = Some(because.to_owned());
     }
 
-    /// The producer epochs in a log. The broker cannot detect duplicates across epochs, so they
-    /// explain records that a client library sent again.
+    /// Sets the producer epochs of a log. The broker cannot detect duplicates across epochs, so
+    /// they explain records that a client library sent again.
     pub fn producer_epochs(&mut self, log: LogRef, epochs: &[ProducerEpoch]) {
         if let Some(index) = self.log_index.get(&log) {
             self.logs[*index as usize].producer_epochs = epochs.to_vec();
@@ -308,7 +335,7 @@ impl Checker {
         match event {
             Event::Send { .. } | Event::Sent { .. } | Event::Polled { .. } if self.has_failed() => {
             }
-            Event::Send { id, log, .. } => self.send(*id, *log),
+            Event::Send { id, log, .. } => self.feed_send(*id, *log),
             Event::Sent { id, outcome, error } => {
                 if *outcome == Outcome::Info
                     && error.as_deref().is_some_and(is_timeout)
@@ -316,21 +343,22 @@ impl Checker {
                 {
                     producer.timed_out_ms.get_or_insert(u64::from(now_ms));
                 }
-                self.sent(*id, *outcome);
+                self.feed_outcome(*id, *outcome);
             }
             Event::Polled { reader, pass, log, records } => {
-                self.polled(*reader, *pass, *log, records)
+                self.feed_poll(*reader, *pass, *log, records)
             }
-            rare => self.rare(rare),
+            rare => self.feed_rare(rare),
         }
     }
 
-    /// Records can no longer be tracked, so every check will be unknown.
+    /// Whether records can no longer be tracked. Every check is then unknown.
     fn has_failed(&mut self) -> bool {
         self.records.has_failed() || self.offsets.has_failed()
     }
 
-    fn rare(&mut self, event: &Event) {
+    /// Applies any event other than the frequent ones: sends, their outcomes and polls.
+    fn feed_rare(&mut self, event: &Event) {
         let at_ms = u64::from(self.now_ms);
         self.facts.has_acquisitions |= matches!(event, Event::Acquired { .. });
         match event {
@@ -350,15 +378,15 @@ impl Checker {
                     settings: vec![(at_ms, settings.clone())],
                     deleted_ms: None,
                 };
-                for partition in 0..settings.partitions.min(100_000) {
-                    self.log(LogRef { topic: *topic, partition });
+                for partition in 0..settings.partitions.min(DECLARED_PARTITIONS_MAX) {
+                    self.ensure_log(LogRef { topic: *topic, partition });
                 }
                 self.topics.entry(topic.0).or_insert(facts);
             }
             Event::Settings { topic, settings } => {
                 // Partitions may have been added.
-                for partition in 0..settings.partitions.min(100_000) {
-                    self.log(LogRef { topic: *topic, partition });
+                for partition in 0..settings.partitions.min(DECLARED_PARTITIONS_MAX) {
+                    self.ensure_log(LogRef { topic: *topic, partition });
                 }
                 if let Some(known) = self.topics.get_mut(&topic.0) {
                     known.settings.push((at_ms, settings.clone()));
@@ -371,7 +399,7 @@ impl Checker {
             }
             Event::Phase { phase } => self.facts.phases.push((at_ms, *phase)),
             Event::ProducerOpened { session, name, settings } => {
-                self.transactions.opened(*session, settings.transactional_id.as_deref());
+                self.transactions.add_producer(*session, settings.transactional_id.as_deref());
                 if settings.transactional_id.is_some() {
                     self.cycles.get_or_insert_default();
                 }
@@ -391,43 +419,36 @@ impl Checker {
             Event::ConsumerOpened { session, name, settings } => {
                 self.readers.insert(session.0, name.clone());
                 if settings.isolation == Isolation::ReadCommitted {
-                    self.transactions.reads_committed(*session);
+                    self.transactions.add_committed_reader(*session);
                 }
-                self.groups.opened(*session, settings.group.as_ref());
+                self.groups.add_member(*session, settings.group.as_ref());
             }
-            Event::PassBegan { reader, pass, kind } => self.pass_began(*reader, *pass, *kind),
+            Event::PassBegan { reader, pass, kind } => self.begin_pass(*reader, *pass, *kind),
             Event::PassEnded { reader, pass, complete } => {
-                let index = self.passes.index(*reader, *pass);
+                let index = self.passes.ensure_pass(*reader, *pass);
                 self.passes.list[index].ended = true;
                 self.passes.list[index].ended_ms = Some(self.now_ms);
                 self.passes.list[index].complete = *complete;
             }
             Event::Reader { reader, pass, what } => {
-                self.reader_event(*reader, *pass, what);
-                self.member_event(*reader, what);
+                self.feed_reader_event(*reader, *pass, what);
+                self.feed_member_event(*reader, what);
             }
             Event::LogBounds { log, leader_epoch, start, end, settled } => {
                 let at_ms = self.now_ms;
-                let index = self.log(*log);
+                let index = self.ensure_log(*log);
                 let state = &mut self.logs[index as usize];
-                state.starts_at(*start, *end, at_ms);
+                state.observe_start(*start, *end, at_ms);
                 if *settled {
-                    // A new leader may still have records that its predecessor had deleted when the
-                    // final readers began.
-                    let earlier = state.settled.map_or(*start, |earlier| earlier.start.min(*end));
-                    let (leader_epoch, start, end) = (*leader_epoch, earlier.max(*start), *end);
-                    let has_new_epoch = state.settled.is_some_and(|earlier| {
-                        earlier.has_new_epoch || earlier.leader_epoch != leader_epoch
-                    });
-                    state.settled = Some(Bounds { leader_epoch, start, end, at_ms, has_new_epoch });
+                    state.set_settled(*leader_epoch, *start, *end, at_ms);
                 }
             }
             Event::LogVanished { log } => {
-                let index = self.log(*log);
+                let index = self.ensure_log(*log);
                 self.logs[index as usize].has_vanished = true;
             }
             Event::RecordsDeleted { log, from, before } => {
-                let index = self.log(*log);
+                let index = self.ensure_log(*log);
                 let state = &mut self.logs[index as usize];
                 if *from > state.deleted_before {
                     state.not_deleted.push(state.deleted_before..*from);
@@ -439,11 +460,11 @@ impl Checker {
             }
             Event::TransactionBegan { session, transaction, reader } => {
                 let now_ns = self.now_ns;
-                let began = self.transactions.began(*session, *transaction, *reader, now_ns);
-                self.repeated_events += u64::from(!began);
+                let is_new = self.transactions.begin(*session, *transaction, *reader, now_ns);
+                self.repeated_events += u64::from(!is_new);
             }
             Event::TransactionEnding { session, transaction, commit } => {
-                let is_open = self.transactions.ending(*session, *transaction, *commit);
+                let is_open = self.transactions.request_end(*session, *transaction, *commit);
                 self.repeated_events += u64::from(!is_open);
             }
             Event::TransactionEnded { session, transaction, ending, .. } => {
@@ -452,7 +473,7 @@ impl Checker {
                     Ending::Aborted => self.facts.last_abort_ms = Some(self.now_ms.into()),
                     Ending::Info => {}
                 }
-                self.transaction_ended(*session, *transaction, *ending);
+                self.end_transaction(*session, *transaction, *ending);
             }
             Event::OffsetsInTransaction { .. }
             | Event::Copied { .. }
@@ -466,11 +487,12 @@ impl Checker {
             | Event::Acquired { .. }
             | Event::AcknowledgeBegan { .. }
             | Event::AcknowledgeEnded { .. }
-            | Event::ShareProgressSeen { .. } => self.group_event(event),
+            | Event::ShareProgressSeen { .. } => self.feed_group_event(event),
         }
     }
 
-    fn log(&mut self, log: LogRef) -> u32 {
+    /// Returns the index of a log in `logs`, and adds the log if it is new.
+    fn ensure_log(&mut self, log: LogRef) -> u32 {
         if let Some(index) = self.log_index.get(&log) {
             return *index;
         }
@@ -568,11 +590,13 @@ impl Checker {
     /// transactions, one was committed. `None`: one of them never has.
     pub fn all_written_since_ms(&self) -> Option<u64> {
         let logs = self.logs.iter().filter(|state| state.sent > 0 && !self.is_deleted(state.log));
-        let commit = (!self.transactions.is_empty()).then_some(self.facts.last_commit_ms);
-        // `None` is the minimum of any `Option`s that include it.
-        logs.map(|state| state.last_write_ms.map(u64::from)).chain(commit).min()?
+        let writes_ms = logs.map(|state| state.last_write_ms.map(u64::from));
+        let commit_ms = (!self.transactions.is_empty()).then_some(self.facts.last_commit_ms);
+        // If any of the times is `None`, so is their minimum: `None` sorts before `Some`.
+        writes_ms.chain(commit_ms).min().flatten()
     }
 
+    /// `covered` is an error, with the reason, if the final reads of the log are incomplete.
     fn log_facts(&self, state: &LogState, covered: Result<(), String>) -> LogFacts {
         LogFacts {
             log: state.log,

@@ -80,6 +80,7 @@ pub struct Options {
     pub reads_apart: bool,
     /// The operations are a part of a run, whose other operations are checked elsewhere.
     pub is_part: bool,
+    /// `None`: nothing may remove records.
     pub cleanup: Option<Cleanup>,
     /// The most findings for each kind. Counts are exact nevertheless.
     pub findings_max: usize,
@@ -133,20 +134,24 @@ pub struct OperationChecker {
     /// Offsets reported to clients of indeterminate operations. They count if the operation took
     /// effect.
     claims: Vec<Claim>,
-    /// Real time, which advances when an operation begins after another one has ended.
+    /// A logical clock for real time, unrelated to Kafka's epochs. It advances when an operation
+    /// begins after another one has ended.
     epoch: u32,
+    /// An ok operation has ended in the current epoch.
     ended_in_epoch: bool,
     /// Number of lines that have an operation.
     lines: u64,
     left_out: LeftOut,
+    /// The number of records that all polls returned.
     polled: u64,
     /// Why the history is truncated.
     cut: Option<String>,
     irregularities: Irregularities,
-    /// Reusable memory of completed invocations.
+    /// Empty vectors that are reused for the sends of later invocations.
     spare: Vec<Vec<(Atom, Atom)>>,
 }
 
+/// An offset that was reported for a send of an indeterminate operation.
 #[derive(Clone, Copy)]
 struct Claim {
     key: KeyId,
@@ -156,6 +161,7 @@ struct Claim {
 }
 
 struct Process {
+    /// Its `:process` in the history.
     number: Atom,
     open: Option<Open>,
     /// Its last completion, if it has invoked nothing since.
@@ -166,7 +172,9 @@ struct Process {
 struct Open {
     index: u64,
     at_ms: u32,
+    /// The epoch in which it began.
     begin: u32,
+    /// The key and the value of each send.
     sends: Vec<(Atom, Atom)>,
 }
 
@@ -201,14 +209,14 @@ impl OperationChecker {
         }
     }
 
-    /// The history is truncated: records that were not read may have been read later.
+    /// Marks the history as truncated: records that were not read may have been read later.
     pub fn history_is_truncated(&mut self, because: &str) {
         self.cut = Some(because.to_owned());
     }
 
-    /// Ends the history and returns the report. `names`: of the reader that parsed the operations.
+    /// Ends the history and returns the report. `names` comes from the parser of the operations.
     pub fn finish(mut self, names: &Names) -> OperationReport {
-        self.close();
+        self.abandon_all();
         report::report(self, names)
     }
 }

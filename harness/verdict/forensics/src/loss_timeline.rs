@@ -1,4 +1,7 @@
 //! Groups the lost records of a log by the leader that acknowledged them and what removed them.
+//!
+//! A *state* is the partition's leader, leader epoch and ISR, given as an index into
+//! [`Evidence::changes`].
 
 mod copies;
 
@@ -22,10 +25,10 @@ const CREATION_TOLERANCE_MS: u64 = 1_000;
 pub struct Evidence<'a> {
     pub log: LogRef,
     pub topic: &'a str,
-    /// Oldest first.
+    /// The changes of the partition, oldest first.
     pub changes: Vec<PartitionChange>,
     pub replicas: Vec<ReplicaLog>,
-    /// Of all nodes, in the order of time.
+    /// The events of the replicas on all nodes, in the order of time.
     pub node_events: Vec<NodeEvent>,
     pub faults: &'a [FaultRecord],
     /// The names of the brokers by id.
@@ -37,9 +40,11 @@ pub struct Evidence<'a> {
 enum RemovedBy {
     /// The leader of this epoch was elected without them.
     LeaderEpoch(i32),
+    /// The log start offset has passed them.
     LogStart,
+    /// The log has other records of the same leader epoch at their offsets.
     OtherRecords,
-    /// At this offset.
+    /// The transaction marker at this offset aborts them.
     AbortMarker(i64),
 }
 
@@ -58,6 +63,7 @@ struct Key {
 #[derive(Clone, Copy)]
 pub(crate) struct Group {
     count: u64,
+    /// The first and the last offset; `None`: the acknowledgements had no offsets.
     pub(crate) offsets: Option<(i64, i64)>,
     pub(crate) first_ack_ms: u64,
     last_ack_ms: u64,
@@ -72,12 +78,11 @@ pub fn loss_timelines<'a>(
     let mut groups: BTreeMap<Key, Group> = BTreeMap::new();
     let mut lost: Vec<&LostRecords> = lost.into_iter().collect();
     lost.sort_by_key(|lost| lost.acknowledged_ms);
-    for burst in lost
-        .chunk_by(|previous, next| next.acknowledged_ms - previous.acknowledged_ms <= BURST_GAP_MS)
-    {
-        for (key, part) in
-            burst.iter().flat_map(|lost| history.parts(lost, burst[0].acknowledged_ms))
-        {
+    let bursts = lost
+        .chunk_by(|previous, next| next.acknowledged_ms - previous.acknowledged_ms <= BURST_GAP_MS);
+    for burst in bursts {
+        let burst_ms = burst[0].acknowledged_ms;
+        for (key, part) in burst.iter().flat_map(|records| history.parts(records, burst_ms)) {
             groups.entry(key).and_modify(|group| group.add(part)).or_insert(part);
         }
     }
@@ -89,7 +94,7 @@ struct LogHistory<'a> {
     evidence: &'a Evidence<'a>,
     /// The replica with the newest leader epoch, and thus with the log as it is after the run.
     newest: Option<&'a ReplicaLog>,
-    /// Where the log of each elected leader ended.
+    /// By leader epoch: the log end offset of its leader when it was elected.
     epoch_starts: BTreeMap<i32, i64>,
     /// For each change the first one with the same leader, leader epoch and ISR.
     same_state: Vec<usize>,
@@ -105,9 +110,10 @@ impl<'a> LogHistory<'a> {
         let newest = evidence.replicas.iter().max_by_key(latest);
         // A deleted topic of the same name had leader epochs of its own.
         let created_ms = evidence.changes.first().map_or(0, |first| first.at_ms);
-        let since = |event: &&NodeEvent| event.at_ms + CREATION_TOLERANCE_MS >= created_ms;
+        let is_of_this_topic =
+            |event: &&NodeEvent| event.at_ms + CREATION_TOLERANCE_MS >= created_ms;
         let mut epoch_starts = BTreeMap::new();
-        for event in evidence.node_events.iter().filter(since) {
+        for event in evidence.node_events.iter().filter(is_of_this_topic) {
             if let NodeEventKind::EpochStart { leader_epoch, offset } = event.kind {
                 // A restarted broker replays old metadata, and begins its former epochs again.
                 epoch_starts.entry(leader_epoch).or_insert(offset);
@@ -116,13 +122,7 @@ impl<'a> LogHistory<'a> {
         for entry in newest.into_iter().flat_map(ReplicaLog::epochs) {
             epoch_starts.entry(entry.epoch).or_insert(entry.start_offset);
         }
-        let mut first = BTreeMap::new();
-        let same_state = evidence.changes.iter().enumerate().map(|(index, change)| {
-            let mut isr = change.isr.clone();
-            isr.sort_unstable();
-            *first.entry((change.leader_epoch, change.leader, isr)).or_insert(index)
-        });
-        let same_state = same_state.collect();
+        let same_state = first_with_same_state(&evidence.changes);
         let mut bounds: Vec<i64> = epoch_starts.values().copied().collect();
         bounds.extend(newest.into_iter().flat_map(|log| [log.start(), log.end()]));
         bounds.sort_unstable();
@@ -132,28 +132,9 @@ impl<'a> LogHistory<'a> {
     /// Divides records at the offsets where different events may have removed them.
     fn parts(&self, lost: &LostRecords, burst_ms: u64) -> Vec<(Key, Group)> {
         let at_ms = lost.acknowledged_ms;
-        let marker = lost.first_offset.and_then(|first| self.newest?.abort_markers.get(&first));
-        let aborted = marker.map(|offset| RemovedBy::AbortMarker(*offset));
         let part = |offsets: Option<(i64, i64)>, count: u64| {
-            let first = offsets.map(|(first, _)| first);
-            let state = match aborted {
-                Some(_) => first.and_then(|first| self.state_of_append(at_ms, first)),
-                None => self.state_at(at_ms, first),
-            };
-            let removed_by = state.zip(first).and_then(|(state, first)| {
-                self.removed_by(first, self.evidence.changes[state].leader_epoch)
-            });
-            let state = state.map(|state| self.same_state[state]);
-            let group = Group { count, offsets, first_ack_ms: at_ms, last_ack_ms: at_ms };
-            (
-                Key {
-                    acks: lost.acks,
-                    state,
-                    removed_by: aborted.or(removed_by),
-                    burst_ms: offsets.is_none().then_some(burst_ms),
-                },
-                group,
-            )
+            let key = self.key(lost, offsets.map(|(first, _)| first), burst_ms);
+            (key, Group { count, offsets, first_ack_ms: at_ms, last_ack_ms: at_ms })
         };
         let Some(mut from) = lost.first_offset else { return vec![part(None, lost.count)] };
         let end = from + lost.count.cast_signed();
@@ -169,27 +150,50 @@ impl<'a> LogHistory<'a> {
         parts
     }
 
-    /// The change that made the leader of that time acknowledge with its ISR. A lost record was not
-    /// acknowledged by the leader of the epoch that has its offset after the run. Then an earlier
-    /// leader acknowledged it, which had not learned of the election yet.
+    /// The key of the part of `lost` that begins at `part_offset`.
+    fn key(&self, lost: &LostRecords, part_offset: Option<i64>, burst_ms: u64) -> Key {
+        let at_ms = lost.acknowledged_ms;
+        let marker = lost.first_offset.and_then(|first| self.newest?.abort_markers.get(&first));
+        let aborted = marker.map(|offset| RemovedBy::AbortMarker(*offset));
+        let state = match aborted {
+            Some(_) => part_offset.and_then(|offset| self.state_of_append(at_ms, offset)),
+            None => self.state_at(at_ms, part_offset),
+        };
+        let removed_by = state.zip(part_offset).and_then(|(index, offset)| {
+            self.removed_by(offset, self.evidence.changes[index].leader_epoch)
+        });
+        Key {
+            acks: lost.acks,
+            state: state.map(|index| self.same_state[index]),
+            removed_by: aborted.or(removed_by),
+            burst_ms: part_offset.is_none().then_some(burst_ms),
+        }
+    }
+
+    /// The state in which a record was acknowledged at `at_ms`: usually the latest one with a
+    /// leader. But if the log has the record's offset in that leader epoch after the run, that
+    /// leader wrote another record there. Then the previous leader acknowledged the lost record,
+    /// because it had not learned of the election yet.
     fn state_at(&self, at_ms: u64, offset: Option<i64>) -> Option<usize> {
         let changes = &self.evidence.changes;
         let before = changes.partition_point(|change| change.at_ms <= at_ms).max(1);
-        let led = |index: &usize| changes.get(*index).is_some_and(|change| change.leader >= 0);
-        let latest = (0..before).rev().find(led)?;
+        let has_leader =
+            |index: &usize| changes.get(*index).is_some_and(|change| change.leader >= 0);
+        let latest = (0..before).rev().find(has_leader)?;
         let leader_epoch = changes[latest].leader_epoch;
         let is_earlier = |index: &usize| changes[*index].leader_epoch < leader_epoch;
-        let earlier = (0..latest).rev().find(|index| led(index) && is_earlier(index));
+        let earlier = (0..latest).rev().find(|index| has_leader(index) && is_earlier(index));
         let (Some(earlier), Some(offset), Some(newest)) = (earlier, offset, self.newest) else {
             return Some(latest);
         };
-        let remaining = newest
+        let epoch_after_run = newest
             .epoch_of(offset)
             .or_else(|| self.epoch_after_truncation(offset, at_ms, changes[earlier].leader));
-        Some(if remaining == Some(leader_epoch) { earlier } else { latest })
+        Some(if epoch_after_run == Some(leader_epoch) { earlier } else { latest })
     }
 
-    /// For a record that the log still contains: the last change of its leader epoch until then.
+    /// The state for a record that the log still contains: the last one of its leader epoch until
+    /// `at_ms`.
     fn state_of_append(&self, at_ms: u64, offset: i64) -> Option<usize> {
         let epoch = self.newest?.epoch_of(offset)?;
         self.evidence
@@ -198,9 +202,9 @@ impl<'a> LogHistory<'a> {
             .rposition(|change| change.leader_epoch == epoch && change.at_ms <= at_ms)
     }
 
-    /// The last leader epoch with an offset that retention has removed since, if a replica
-    /// truncated that offset after `at_ms`. Apache Kafka does not log where a replica ended before,
-    /// so only the former leader is known to have had the offset.
+    /// The leader epoch of an offset that retention has removed from the files. It is known only if
+    /// a replica truncated that offset after `at_ms`. Apache Kafka does not log where a replica
+    /// ended before, so only the former leader is known to have had the offset.
     fn epoch_after_truncation(&self, offset: i64, at_ms: u64, former_leader: i32) -> Option<i32> {
         let former_leader = self.evidence.name(former_leader);
         let truncates = |event: &NodeEvent| match event.kind {
@@ -263,8 +267,9 @@ impl<'a> LogHistory<'a> {
         }
     }
 
-    /// The gaps that skip exactly as many records as were acknowledged without an offset, in the
-    /// leader epochs of that time.
+    /// Explains records that were acknowledged without an offset, if the first batches of producers
+    /// in the leader epochs of that time skip exactly that many sequence numbers: one of those
+    /// batches alone, or all of them together.
     fn skipped_sequences(&self, group: &Group) -> Option<Removal> {
         if group.offsets.is_some() {
             return None;
@@ -276,7 +281,8 @@ impl<'a> LogHistory<'a> {
         let mut gaps =
             self.newest?.sequence_gaps().filter(|gap| epochs.contains(&gap.leader_epoch));
         let total: u64 = gaps.clone().map(|gap| gap.base_sequence as u64).sum();
-        let gap = gaps.find(|gap| [gap.base_sequence as u64, total].contains(&group.count))?;
+        let gap =
+            gaps.find(|gap| gap.base_sequence as u64 == group.count || total == group.count)?;
         let FirstBatch { offset, base_sequence, .. } = *gap;
         Some(Removal::SkippedSequences { offset, base_sequence })
     }
@@ -295,6 +301,7 @@ impl<'a> LogHistory<'a> {
         });
         let last_fate_ms =
             copies.iter().filter_map(|copy| copies::fate_ms(copy.fate.as_ref()?)).max();
+        // The later of the two times that are known.
         let to_ms = removed_ms.max(last_fate_ms).unwrap_or(group.last_ack_ms);
         LossTimeline {
             log: evidence.log,
@@ -319,6 +326,17 @@ impl<'a> LogHistory<'a> {
     }
 }
 
+/// For each change, the index of the first one with the same leader, leader epoch and ISR.
+fn first_with_same_state(changes: &[PartitionChange]) -> Vec<usize> {
+    let mut first = BTreeMap::new();
+    let indexes = changes.iter().enumerate().map(|(index, change)| {
+        let mut isr = change.isr.clone();
+        isr.sort_unstable();
+        *first.entry((change.leader_epoch, change.leader, isr)).or_insert(index)
+    });
+    indexes.collect()
+}
+
 impl Evidence<'_> {
     pub(crate) fn name(&self, id: i32) -> String {
         self.brokers.get(&id).cloned().unwrap_or_else(|| format!("broker {id}"))
@@ -328,7 +346,7 @@ impl Evidence<'_> {
         ids.iter().map(|id| self.name(*id)).collect()
     }
 
-    /// The events from this change to `to_ms`: all changes of the partition, and what happened to
+    /// The events from `state` to `to_ms`: all changes of the partition, and what happened to
     /// replicas after `from_ms`.
     fn events(&self, state: usize, from_ms: u64, to_ms: u64) -> Vec<LogEvent> {
         let changes = self.changes.iter().skip(state).map(|change| LogEvent::Partition {
@@ -338,17 +356,7 @@ impl Evidence<'_> {
             isr: self.names(&change.isr),
             elr: self.names(&change.elr),
         });
-        let log = format!("{}-{}", self.topic, self.log.partition);
-        let is_replica = |node: &String| {
-            let id = self.brokers.iter().find(|(_, name)| *name == node).map(|(id, _)| *id);
-            let has = |change: &PartitionChange| id.is_some_and(|id| change.replicas.contains(&id));
-            *node == log || *node == self.topic || self.changes.iter().any(has)
-        };
-        let faults = self.faults.iter().filter(|fault| fault.nodes.iter().any(is_replica));
-        let faults = faults.filter_map(|fault| {
-            let (at_ms, name) = (fault.asked_ms?, fault.name.clone());
-            Some(LogEvent::Fault { at_ms, fault: fault.id, name, nodes: fault.nodes.clone() })
-        });
+        let faults = self.fault_events().into_iter();
         let node_events = self.node_events.iter().map(|event| {
             let (at_ms, node) = (event.at_ms, event.node.clone());
             match event.kind {
@@ -364,11 +372,27 @@ impl Evidence<'_> {
         let mut events: Vec<LogEvent> =
             changes.chain(replica_events).filter(|event| event.at_ms() <= to_ms).collect();
         events.sort_by_key(LogEvent::at_ms);
-        // The election of the leader that acknowledged the records, and the latest events.
+        // Keeps the first event (the election of the acknowledging leader) and the latest ones.
         if events.len() > EVENTS_MAX {
             events.drain(1..=events.len() - EVENTS_MAX);
         }
         events
+    }
+
+    /// The faults that targeted the log, its topic, or a broker that was ever one of its replicas.
+    fn fault_events(&self) -> Vec<LogEvent> {
+        let log = format!("{}-{}", self.topic, self.log.partition);
+        let affects_log = |node: &String| {
+            let id = self.brokers.iter().find(|(_, name)| *name == node).map(|(id, _)| *id);
+            let has = |change: &PartitionChange| id.is_some_and(|id| change.replicas.contains(&id));
+            *node == log || *node == self.topic || self.changes.iter().any(has)
+        };
+        let faults = self.faults.iter().filter(|fault| fault.nodes.iter().any(affects_log));
+        let events = faults.filter_map(|fault| {
+            let (at_ms, name) = (fault.asked_ms?, fault.name.clone());
+            Some(LogEvent::Fault { at_ms, fault: fault.id, name, nodes: fault.nodes.clone() })
+        });
+        events.collect()
     }
 }
 

@@ -17,7 +17,7 @@ pub struct PartitionChange {
     pub isr: Vec<i32>,
     /// Eligible leader replicas (KIP-966).
     pub elr: Vec<i32>,
-    /// -1: no leader.
+    /// The broker id of the leader; -1 if there is none.
     pub leader: i32,
     pub leader_epoch: i32,
 }
@@ -75,8 +75,8 @@ fn created(record: &PartitionRecord, at_ms: u64) -> PartitionChange {
     }
 }
 
-/// The log does not contain leader epochs of changes: each record with a leader, even with the same
-/// one or none, increments the epoch (Kafka's `PartitionRegistration.merge`).
+/// The state after a change record. Such records contain no leader epoch: each one that sets the
+/// leader, even to the same one or to none, increments it (Kafka's `PartitionRegistration.merge`).
 fn changed(last: &PartitionChange, record: &PartitionChangeRecord, at_ms: u64) -> PartitionChange {
     let or_last = |new: &Option<Vec<i32>>, last: &Vec<i32>| new.as_ref().unwrap_or(last).clone();
     PartitionChange {
@@ -111,22 +111,28 @@ pub fn with_observations(
     let id = states.iter().find_map(|state| state.recreated_id.filter(|id| *id == topic_id));
     states.retain(|state| state.recreated_id == id);
 
-    let (mut epoch, mut wrong_by_ms, mut latest_ms) = (None, 0, 0);
-    for change in &mut changes {
-        if epoch != Some(change.leader_epoch) {
-            epoch = Some(change.leader_epoch);
-            wrong_by_ms = clock_error_ms(change, &states);
-        }
-        latest_ms = change.at_ms.saturating_add_signed(-wrong_by_ms).max(latest_ms);
-        change.at_ms = latest_ms;
-    }
+    correct_times(&mut changes, &states);
     let first_epoch = changes.first().map_or(i32::MAX, |first| first.leader_epoch);
     let earlier = states.iter().filter(|state| state.leader_epoch < first_epoch);
     earlier.map(|state| observed(state)).chain(changes).collect()
 }
 
-/// By how much the time of a leader epoch's first change is wrong; 0 if the observations do not
-/// contradict it.
+/// Shifts the changes of each leader epoch by the error of the controller's clock. No change gets
+/// an earlier time than the one before it.
+fn correct_times(changes: &mut [PartitionChange], states: &[&PartitionState]) {
+    let (mut epoch, mut wrong_by_ms, mut latest_ms) = (None, 0, 0);
+    for change in changes {
+        if epoch != Some(change.leader_epoch) {
+            epoch = Some(change.leader_epoch);
+            wrong_by_ms = clock_error_ms(change, states);
+        }
+        latest_ms = change.at_ms.saturating_add_signed(-wrong_by_ms).max(latest_ms);
+        change.at_ms = latest_ms;
+    }
+}
+
+/// By how much the time of a leader epoch's first change is too late, or too early if negative; 0
+/// if the observations do not contradict it.
 fn clock_error_ms(change: &PartitionChange, states: &[&PartitionState]) -> i64 {
     let first = states.iter().find(|state| state.leader_epoch >= change.leader_epoch);
     let before = states.iter().rfind(|state| state.leader_epoch < change.leader_epoch);

@@ -18,24 +18,24 @@ pub struct NodeEvent {
 pub enum NodeEventKind {
     /// The node became leader. `offset` is the end of its log at that time.
     EpochStart { leader_epoch: i32, offset: i64 },
-    /// `from_offset`: the end of its log before; Apache Kafka does not say it.
+    /// The node truncated its log. `from_offset` is the previous end, which Apache Kafka omits.
     Truncated { from_offset: Option<i64>, to_offset: i64 },
 }
 
 /// Returns the time (milliseconds since 1970), the log as `topic-partition`, and the event; `None`
 /// for all other lines.
 pub fn parse_line(line: &str) -> Option<(i64, &str, NodeEventKind)> {
-    let (log, event) = leadership(line).or_else(|| truncation(line))?;
+    let (log, event) = parse_epoch_start(line).or_else(|| parse_truncation(line))?;
     Some((wall_ms(line)?, log, event))
 }
 
-fn leadership(line: &str) -> Option<(&str, NodeEventKind)> {
+fn parse_epoch_start(line: &str) -> Option<(&str, NodeEventKind)> {
     // `orders-0: became leader in leader epoch 2 at offset 17 (…`
     if let Some((before, after)) = line.split_once(": became leader in leader epoch ") {
         let (leader_epoch, offset) = after.split_once(" at offset ")?;
         let event = NodeEventKind::EpochStart {
             leader_epoch: leader_epoch.parse().ok()?,
-            offset: number(offset)?,
+            offset: leading_number(offset)?,
         };
         return Some((last_word(before), event));
     }
@@ -43,25 +43,27 @@ fn leadership(line: &str) -> Option<(&str, NodeEventKind)> {
     // partition epoch …`
     let (before, after) = line.split_once(" starts at leader epoch ")?;
     let (leader_epoch, offset) = after.split_once(" from offset ")?;
-    let log = before.split_once("] Leader ")?.1.split(' ').next()?;
+    let (_, from_log) = before.split_once("] Leader ")?;
+    let log = from_log.split(' ').next()?;
     let event = NodeEventKind::EpochStart {
         leader_epoch: leader_epoch.parse().ok()?,
-        offset: number(offset)?,
+        offset: leading_number(offset)?,
     };
     Some((log, event))
 }
 
-fn truncation(line: &str) -> Option<(&str, NodeEventKind)> {
+fn parse_truncation(line: &str) -> Option<(&str, NodeEventKind)> {
     // `orders-0: truncating from 20 to 17 (…`
     if let Some((before, after)) = line.split_once(": truncating from ") {
         let (from, to) = after.split_once(" to ")?;
-        let (from_offset, to_offset) = (Some(from.parse().ok()?), number(to)?);
+        let (from_offset, to_offset) = (Some(from.parse().ok()?), leading_number(to)?);
         return Some((last_word(before), NodeEventKind::Truncated { from_offset, to_offset }));
     }
     // `[UnifiedLog partition=orders-0, dir=…] Truncating to offset 17 (…`
     let (before, after) = line.split_once("] Truncating to offset ")?;
-    let log = before.split_once("partition=")?.1.split(',').next()?;
-    let event = NodeEventKind::Truncated { from_offset: None, to_offset: number(after)? };
+    let (_, from_log) = before.split_once("partition=")?;
+    let log = from_log.split(',').next()?;
+    let event = NodeEventKind::Truncated { from_offset: None, to_offset: leading_number(after)? };
     Some((log, event))
 }
 
@@ -70,7 +72,7 @@ fn last_word(text: &str) -> &str {
 }
 
 /// The number at the start of the text.
-fn number(text: &str) -> Option<i64> {
+fn leading_number(text: &str) -> Option<i64> {
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     text[..end].parse().ok()
 }

@@ -9,7 +9,7 @@ use wire::batch::BatchHeader;
 #[derive(Clone, Debug)]
 pub struct ReplicaLog {
     pub node: String,
-    /// `None`: the log is empty.
+    /// The offset of the first batch; `None`: the log is empty.
     start: Option<i64>,
     end: i64,
     /// The log start offset of a tiered log, which may be below the records of its replicas.
@@ -17,7 +17,7 @@ pub struct ReplicaLog {
     /// By the first offset of lost records that it contains: the offset of their abort marker.
     pub abort_markers: BTreeMap<i64, i64>,
     epochs: EpochCache,
-    /// By producer id.
+    /// The first batch of each idempotent producer, by producer id.
     first_batches: BTreeMap<i64, FirstBatch>,
 }
 
@@ -53,6 +53,7 @@ impl ReplicaLog {
         self.start.get_or_insert(header.base_offset);
         self.end = self.end.max(header.next_offset());
         self.epochs.on_batch(header.partition_leader_epoch, header.base_offset);
+        // Only idempotent producers have sequence numbers.
         if header.base_sequence >= 0 {
             self.first_batches.entry(header.producer_id).or_insert(FirstBatch {
                 offset: header.base_offset,
@@ -62,8 +63,8 @@ impl ReplicaLog {
         }
     }
 
-    /// The batches with which a producer begins above the sequence number 0. Deleted records have
-    /// the same effect.
+    /// The first batches of producers whose sequence numbers do not begin at 0. That also happens
+    /// if their earlier records were deleted.
     pub(crate) fn sequence_gaps(&self) -> impl Iterator<Item = &FirstBatch> + Clone {
         self.first_batches.values().filter(|batch| batch.base_sequence > 0)
     }

@@ -1,4 +1,7 @@
 //! Decides whether acknowledged records had to survive the faults that followed.
+//!
+//! The promise of durability *covers* records that had to survive. An event that excuses their
+//! loss, such as an unclean election, *lifts* the promise.
 
 pub(crate) mod majority;
 mod vanished;
@@ -46,15 +49,18 @@ pub(crate) struct Acknowledged {
 /// Whether these records had to survive all faults since their acknowledgement.
 pub(crate) fn coverage(log: &LogFacts, sends: Acknowledged, inputs: &Inputs) -> Coverage {
     let coverage = coverage_since(log, sends, inputs);
-    let Coverage::Covered(_) = coverage else { return coverage };
-    if let Some(why) = other_actors::doubt(log, sends.first_ms, inputs) {
+    if !matches!(coverage, Coverage::Covered(_)) {
+        return coverage;
+    }
+    if let Some(why) = other_actors::why_in_doubt(log, sends.first_ms, inputs) {
         return Coverage::Unknown(why);
     }
+    // If a fault held the response, the leader had acknowledged the records earlier.
     for (fault, held_ms) in late_messages::before_acknowledgement(sends.last_ms, inputs) {
-        let sent =
+        let earlier =
             Acknowledged { first_ms: sends.first_ms.min(held_ms), last_ms: held_ms, ..sends };
         if let Coverage::NotCovered(why) | Coverage::Unknown(why) =
-            coverage_since(log, sent, inputs)
+            coverage_since(log, earlier, inputs)
         {
             return Coverage::Unknown(format!(
                 "fault {fault} may have held their acknowledgement since {}; if so, {why}",
@@ -65,7 +71,7 @@ pub(crate) fn coverage(log: &LogFacts, sends: Acknowledged, inputs: &Inputs) -> 
     coverage
 }
 
-/// The same, if the leader sent the acknowledgements at these times.
+/// Whether the records had to survive, if the leader sent the acknowledgements at these times.
 fn coverage_since(log: &LogFacts, sends: Acknowledged, inputs: &Inputs) -> Coverage {
     let timeline = Timeline::new(log, inputs);
     let topic = inputs.topic(log.log);
@@ -74,15 +80,21 @@ fn coverage_since(log: &LogFacts, sends: Acknowledged, inputs: &Inputs) -> Cover
         (_, DurabilityModel::SharedStorage) => {
             Coverage::Covered("no fault on a broker destroys records in shared storage".into())
         }
-        (Acks::Leader, _) => by_leader(&timeline, topic, sends),
-        (Acks::All, DurabilityModel::Isr) => by_all(&timeline, log, topic, sends, inputs),
+        (Acks::Leader, _) => coverage_with_acks_1(&timeline, topic, sends),
+        (Acks::All, DurabilityModel::Isr) => {
+            coverage_with_acks_all(&timeline, log, topic, sends, inputs)
+        }
         (Acks::All, DurabilityModel::Majority) => majority::coverage(&timeline, topic, sends),
     };
     if log.has_vanished { vanished::coverage(coverage, inputs) } else { coverage }
 }
 
 /// acks=1: a record survives as long as its leader keeps its log and its leadership.
-fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, sends: Acknowledged) -> Coverage {
+fn coverage_with_acks_1(
+    timeline: &Timeline,
+    topic: Option<&TopicFacts>,
+    sends: Acknowledged,
+) -> Coverage {
     let changes = timeline.leader_changes();
     let is_certain =
         |change: &&LeaderChange| change.election != Election::Unseen || change.from != change.to;
@@ -116,7 +128,7 @@ fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, sends: Acknowledge
     if let Some(destruction) = destroyed.iter().find(may_hit_leader) {
         let brokers = list(&destruction.brokers);
         let at = seconds(destruction.at_ms);
-        if !destruction.sure {
+        if !destruction.is_confirmed {
             return Coverage::Unknown(format!(
                 "the copy on broker {brokers} may have been destroyed at {at}; \
                  the fault was not confirmed"
@@ -150,21 +162,21 @@ fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, sends: Acknowledge
 
 /// acks=all: a record survives as long as one replica that had acknowledged it keeps its copy, and
 /// all elections are clean.
-fn by_all(
+fn coverage_with_acks_all(
     timeline: &Timeline,
     log: &LogFacts,
     topic: Option<&TopicFacts>,
     sends: Acknowledged,
     inputs: &Inputs,
 ) -> Coverage {
-    let by_election = unclean_elections(timeline, log, topic, sends, inputs);
+    let by_election = lifted_by_elections(timeline, log, topic, sends, inputs);
     if let Some(Coverage::NotCovered(why)) = &by_election {
         return Coverage::NotCovered(why.clone());
     }
     let destructions = timeline.destructions(topic, sends.first_ms, sends.last_ms);
     let confirmed: Vec<_> =
-        destructions.iter().filter(|destruction| destruction.sure).cloned().collect();
-    match destroyed(timeline, topic, sends, &confirmed) {
+        destructions.iter().filter(|destruction| destruction.is_confirmed).cloned().collect();
+    match lifted_by_destructions(timeline, topic, sends, &confirmed) {
         Some(Coverage::NotCovered(why)) if is_assumed(MIN_INSYNC, inputs) => {
             return Coverage::Unknown(format!(
                 "the cluster does not report {MIN_INSYNC}; if it is 1, {why}"
@@ -175,7 +187,7 @@ fn by_all(
     }
     if confirmed.len() < destructions.len()
         && let Some(Coverage::NotCovered(why) | Coverage::Unknown(why)) =
-            destroyed(timeline, topic, sends, &destructions)
+            lifted_by_destructions(timeline, topic, sends, &destructions)
     {
         return Coverage::Unknown(format!("a fault was not confirmed; if it took effect, {why}"));
     }
@@ -186,14 +198,14 @@ fn by_all(
 }
 
 /// Whether unclean elections lift the promise; `None`: they do not.
-fn unclean_elections(
+fn lifted_by_elections(
     timeline: &Timeline,
     log: &LogFacts,
     topic: Option<&TopicFacts>,
     sends: Acknowledged,
     inputs: &Inputs,
 ) -> Option<Coverage> {
-    let mut doubt = None;
+    let mut why_unknown = None;
     for change in timeline.leader_changes() {
         if change.election == Election::Clean || !unclean_allowed(log, topic, change, inputs) {
             continue;
@@ -205,7 +217,7 @@ fn unclean_elections(
         }
         let at = seconds(change.at_ms);
         if sends.last_ms > restored_ms.saturating_add(SLACK_MS) {
-            doubt = Some(format!(
+            why_unknown = Some(format!(
                 "an unclean election at {at} does not explain the records that were acknowledged \
                  after the ISR was full again"
             ));
@@ -218,11 +230,11 @@ fn unclean_elections(
                 change.to
             )));
         }
-        doubt = Some(format!(
+        why_unknown = Some(format!(
             "an unclean election was allowed, and may have happened unobserved before {at}"
         ));
     }
-    doubt.map(Coverage::Unknown)
+    why_unknown.map(Coverage::Unknown)
 }
 
 /// Why records with acks=all had to survive these destructions.
@@ -241,7 +253,7 @@ fn why_covered(
         };
         return why.into();
     }
-    if timeline.emptied(destructions) == Some(false) {
+    if timeline.left_no_intact_replica(destructions) == Some(false) {
         return "the faults left an in-sync or eligible replica intact, and a clean election could \
                 have made it the leader"
             .into();
@@ -257,7 +269,7 @@ fn why_covered(
 }
 
 /// Whether destroyed copies lift the promise; `None`: they do not.
-fn destroyed(
+fn lifted_by_destructions(
     timeline: &Timeline,
     topic: Option<&TopicFacts>,
     sends: Acknowledged,
@@ -269,12 +281,12 @@ fn destroyed(
         return None;
     }
     let acknowledged_by = timeline.in_sync(sends.first_ms, sends.last_ms);
-    let count = match &acknowledged_by {
+    let destroyed_in_sync = match &acknowledged_by {
         Some(in_sync) => brokers.intersection(in_sync).count(),
         None => brokers.len(),
     };
     let minimum = topic.map(|topic| effective_minimum(timeline, topic, sends)).unwrap_or(1);
-    if count < minimum {
+    if destroyed_in_sync < minimum {
         return None;
     }
     let at = destructions
@@ -287,7 +299,7 @@ fn destroyed(
         list(&brokers),
         if minimum == 1 { "only one".to_string() } else { format!("no more than {minimum}") }
     );
-    match timeline.emptied(destructions) {
+    match timeline.left_no_intact_replica(destructions) {
         Some(true) => {
             Some(Coverage::NotCovered(format!("{what}, and no other replica was in sync")))
         }
@@ -303,9 +315,9 @@ fn effective_minimum(timeline: &Timeline, topic: &TopicFacts, sends: Acknowledge
     let (from_ms, to_ms) =
         (sends.first_ms.saturating_sub(SLACK_MS), sends.last_ms.saturating_add(SLACK_MS));
     // A reassignment may have removed replicas.
-    let least = timeline.replicas_least(sends.first_ms, sends.last_ms).unwrap_or(usize::MAX);
+    let fewest = timeline.fewest_replicas(sends.first_ms, sends.last_ms).unwrap_or(usize::MAX);
     let copies = settings_between(topic, from_ms, to_ms).map(|settings| {
-        let replicas = least.min(settings.replication_factor.into());
+        let replicas = fewest.min(settings.replication_factor.into());
         guarantee::copies(DurabilityModel::Isr, replicas, settings.min_insync_replicas.into())
     });
     copies.min().unwrap_or(1)
@@ -326,7 +338,7 @@ fn unclean_allowed(
         settings_between(topic, from_ms, to_ms).any(|settings| settings.unclean_leader_election)
     });
     let name = format!("{}-{}", log.topic, log.log.partition);
-    let requested = |fault: &FaultRecord| {
+    let requests_it = |fault: &FaultRecord| {
         // The request is done once the log has a leader. Without an observation of that, it may
         // still take effect.
         let over_ms = fault.confirmed_ms.map_or(u64::MAX, |seen| seen.saturating_add(SLACK_MS));
@@ -335,7 +347,7 @@ fn unclean_allowed(
             && fault.asked_ms.is_some_and(|requested| requested <= at_ms)
             && change.since_ms <= over_ms
     };
-    by_setting || inputs.faults.iter().any(requested)
+    by_setting || inputs.faults.iter().any(requests_it)
 }
 
 /// Whether the promise for acks=all covered all records of a log.

@@ -13,7 +13,8 @@ use std::collections::BTreeMap;
 /// Faults that replace a leader if they last long enough.
 const DEPOSING: [&str; 4] = ["kill", "stall", "isolate", "cut"];
 
-/// When another node was seen with the role of this one.
+/// The node `former` lost its role as leader or controller: another node was seen with it at
+/// `at_ms`.
 struct Replacement {
     at_ms: u64,
     former: i32,
@@ -38,9 +39,10 @@ fn is_requested(change: &LeaderChange, inputs: &Inputs) -> bool {
     inputs.durability == DurabilityModel::Isr && change.looks_requested
 }
 
-/// Why the cluster could not replace the target. A fault that also stops other brokers is confirmed
-/// only if the user allows harm to all of them.
-pub(crate) fn prevented(fault: &FaultRecord, inputs: &Inputs) -> Option<String> {
+/// Why the cluster could not replace the target of this fault; `None`: nothing prevented it.
+pub(crate) fn why_prevented(fault: &FaultRecord, inputs: &Inputs) -> Option<String> {
+    // A fault that also stops other brokers is confirmed only if the user allows harm to all of
+    // them.
     let total_outage = fault.evidence_of("no_failover").and(fault.evidence_of("others_down"));
     if let Some(evidence) = fault.evidence_of("failover_impossible").or(total_outage) {
         return Some(evidence.to_string());
@@ -64,20 +66,20 @@ pub(crate) fn prevented(fault: &FaultRecord, inputs: &Inputs) -> Option<String> 
     )
 }
 
-fn on_nodes<'a>(inputs: &Inputs<'a>) -> impl Iterator<Item = &'a FaultRecord> {
+fn confirmed_on_nodes<'a>(inputs: &Inputs<'a>) -> impl Iterator<Item = &'a FaultRecord> {
     inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some() && is_on_brokers(fault))
 }
 
-/// One entry for each kind of fault on nodes.
+/// Counts the failovers, with one entry for each kind of fault on nodes.
 pub(crate) fn count(inputs: &Inputs) -> Vec<Failovers> {
     let changes =
         inputs.facts.logs.iter().flat_map(|log| Timeline::new(log, inputs).leader_changes());
     let changes =
         changes.filter(|change| change.from != change.to && !is_requested(change, inputs));
     let leaders = Vec::from_iter(changes.map(Replacement::from_change));
-    let controllers = controllers(inputs);
+    let controllers = replaced_controllers(inputs);
     let mut by_name: BTreeMap<&str, Failovers> = BTreeMap::new();
-    for fault in on_nodes(inputs) {
+    for fault in confirmed_on_nodes(inputs) {
         let is_caused = |replacement: &Replacement| replacement.is_during(fault, inputs);
         let counts = by_name.entry(&fault.name).or_default();
         counts.fault.clone_from(&fault.name);
@@ -88,7 +90,7 @@ pub(crate) fn count(inputs: &Inputs) -> Vec<Failovers> {
     by_name.into_values().collect()
 }
 
-fn controllers(inputs: &Inputs) -> Vec<Replacement> {
+fn replaced_controllers(inputs: &Inputs) -> Vec<Replacement> {
     let mut replacements = Vec::new();
     let mut active: Option<i32> = None;
     for observation in inputs.cluster {
@@ -103,11 +105,12 @@ fn controllers(inputs: &Inputs) -> Vec<Replacement> {
     replacements
 }
 
+/// Lists the failovers that the run did not test, each with the reason.
 pub(crate) fn not_checked(failovers: &[Failovers], inputs: &Inputs) -> Vec<String> {
     let has_faults = inputs.faults.iter().any(|fault| fault.confirmed_ms.is_some());
     let hits_broker =
         |fault: &FaultRecord| fault.sides().any(|node| inputs.brokers.contains_key(node));
-    if has_faults && !on_nodes(inputs).any(hits_broker) {
+    if has_faults && !confirmed_on_nodes(inputs).any(hits_broker) {
         return vec!["whether records survive the failure of a broker: no fault hit one".into()];
     }
     let mut untested = Vec::new();
@@ -116,12 +119,12 @@ pub(crate) fn not_checked(failovers: &[Failovers], inputs: &Inputs) -> Vec<Strin
         if counts.leaders > 0 || !DEPOSING.contains(&name.as_str()) {
             continue;
         }
-        let Some(fault) = on_nodes(inputs).find(|fault| {
+        let Some(fault) = confirmed_on_nodes(inputs).find(|fault| {
             fault.state == FaultState::Cleared && fault.name == *name && fault.role == Role::Leader
         }) else {
             continue;
         };
-        let why = match prevented(fault, inputs) {
+        let why = match why_prevented(fault, inputs) {
             Some(reason) => reason,
             None if fault.recipe.is_some() || fault.parameters.contains_key(FAILOVER) => continue,
             None => {

@@ -36,9 +36,9 @@ pub struct Liveness {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Expected<'a> {
     pub planned: Planned,
-    /// Of the load's first topic.
+    /// The number of partitions of the load's first topic.
     pub partitions: u32,
-    /// How many the observer has recorded.
+    /// The number of observations that the observer has recorded.
     pub observations: usize,
     /// Each partition has to take a write after this time, and after the last fault.
     pub final_writes_from_ms: u64,
@@ -78,7 +78,8 @@ pub struct Inputs<'a> {
 }
 
 impl Inputs<'_> {
-    /// Observed events count only in a watch: they do not replace the faults of a plan.
+    /// The faults that took effect. Observed events count only in a watch: they do not replace the
+    /// faults of a plan.
     pub(crate) fn confirmed_faults(&self) -> impl Iterator<Item = &FaultRecord> {
         let confirmed = self.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
         confirmed.filter(|fault| self.expected.planned.is_watch || !fault.is_observed())
@@ -131,7 +132,7 @@ impl Inputs<'_> {
     }
 
     /// Why one of these checks has no result; `None`: all of them have one.
-    pub(crate) fn missing_check(&self, kinds: &[Kind]) -> Option<String> {
+    pub(crate) fn why_check_missing(&self, kinds: &[Kind]) -> Option<String> {
         kinds.iter().find_map(|kind| match self.check(*kind) {
             None => Some(format!("The check {} did not run.", kind.as_str())),
             Some(check) if check.verdict == CheckVerdict::Unknown => {

@@ -16,8 +16,9 @@ fn delivered<'a>(name: &str, inputs: &Inputs<'a>) -> impl Iterator<Item = &'a Fa
     })
 }
 
-/// The holds that may have delayed an acknowledgement until this time, each with the time of its
-/// catch. The API does not matter: acknowledgements wait behind any response on their connection.
+/// The holds that may have delayed an acknowledgement until this time, each as the fault's id and
+/// the time at which it caught its response. The API does not matter: acknowledgements wait behind
+/// any response on their connection.
 pub(crate) fn before_acknowledgement(at_ms: u64, inputs: &Inputs) -> Vec<(u32, u64)> {
     let holds = delivered("hold-response", inputs).filter_map(|fault| {
         let release = fault.healed_ms?..=fault.cleared_ms?.saturating_add(SLACK_MS);
@@ -30,9 +31,12 @@ pub(crate) fn before_acknowledgement(at_ms: u64, inputs: &Inputs) -> Vec<(u32, u
 /// Why the group's offset may have moved back before this finding. OffsetCommit has no sequence
 /// number, so a coordinator cannot tell the late copy of a commit from a new one.
 pub(crate) fn late_commit(finding: &Finding, inputs: &Inputs) -> Option<String> {
-    // The evidence of a repeated record need not include its second processing.
-    let steps = finding.evidence.iter().filter(|_| finding.kind != Kind::Repeated);
-    let found_ms = steps.map(|step| step.at_ms).max().unwrap_or(u64::MAX);
+    let last_step_ms = finding.evidence.iter().map(|step| step.at_ms).max();
+    let found_ms = match finding.kind {
+        // The evidence of a repeated record need not include its second processing.
+        Kind::Repeated => u64::MAX,
+        _ => last_step_ms.unwrap_or(u64::MAX),
+    };
     let fault = delivered("hold-request", inputs).find(|fault| {
         fault.parameters.get("api").is_some_and(|api| api == "offset-commit")
             && fault.healed_ms.is_some_and(|released_ms| released_ms <= found_ms)
@@ -45,6 +49,7 @@ pub(crate) fn late_commit(finding: &Finding, inputs: &Inputs) -> Option<String> 
     ))
 }
 
+/// Whether a response to the held request had only errors.
 fn was_rejected(fault: &FaultRecord) -> bool {
     fault.response_codes().any(|codes| !codes.is_empty() && codes.iter().all(|code| *code != 0))
 }

@@ -71,15 +71,15 @@ pub struct Judgement {
 /// Judges a run.
 ///
 /// The verdict is `broken` if any promise is broken, else `unknown` if any is unknown, else that of
-/// durability: a run whose losses were not promised to be prevented must not be `held` because no
-/// record was corrupted.
+/// durability. So if durability was not promised, the other promises do not make the run `held`.
 pub fn judge(inputs: Inputs<'_>) -> Judgement {
     let promise = promise::sentence::durability(&inputs);
     let obligations = obligations::all(&inputs);
     let promises = promise::all(&obligations, &inputs);
     let verdicts = promises.iter().map(|promise| promise.verdict);
     let promised = verdicts.filter(|verdict| *verdict != VerdictKind::NotPromised);
-    let verdict = VerdictKind::worst(promised.chain([promises[0].verdict]));
+    let durability = &promises[0];
+    let verdict = VerdictKind::worst(promised.chain([durability.verdict]));
     let because = deciding_reason(verdict, &promises);
     let overlap = overlap::overlap(&inputs);
     let tested = scope::tested(&inputs);
@@ -103,7 +103,7 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
         not_checked,
         lost_writes: promise::durability::lost_writes(&inputs)
             .into_iter()
-            .map(|ruling| promise::drivers::doubted(ruling, &inputs))
+            .map(|ruling| promise::drivers::doubt_ruling(ruling, &inputs))
             .collect(),
         injections: inputs.confirmed_faults().count() as u64,
         overlapping_faults: overlap.faults,

@@ -22,26 +22,25 @@ pub struct Parts<'a> {
     pub missing: &'a [String],
 }
 
-/// Replaces the promises with this name of both clusters. The verdict is `held` or `unknown`.
+/// The promise that the run as a whole tested something. It replaces the promises with this name of
+/// both clusters. The verdict is `held` or `unknown`.
 pub fn real_test(parts: &Parts) -> Promise {
     let mut doubts = Vec::new();
     for (name, cluster) in ["A", "B"].into_iter().zip(parts.clusters) {
-        match cluster
-            .and_then(|judged| judged.promises.iter().find(|promise| promise.name == REAL_TEST))
-        {
+        let mut promises = cluster.into_iter().flat_map(|judged| &judged.promises);
+        match promises.find(|promise| promise.name == REAL_TEST) {
             None => doubts.push(format!("Cluster {name} has no verdict.")),
             Some(own) if own.verdict == VerdictKind::Held => {}
             Some(own) => doubts.push(format!("Cluster {name}: {}", own.because)),
         }
     }
-    let faults = parts.worker_faults.iter();
-    let obligations = Vec::from_iter(faults.clone().map(faults::complete));
+    let obligations = Vec::from_iter(parts.worker_faults.iter().map(faults::complete));
     doubts.extend(gaps(obligations.iter()).iter().map(|doubt| format!("Workers: {doubt}.")));
     doubts.extend(parts.missing.iter().map(|doubt| capitalized(doubt) + "."));
     let [on_a, on_b] = parts.clusters.map(|cluster| cluster.map_or(0, |judged| judged.injections));
-    let mut confirmed = faults.filter(|fault| fault.confirmed_ms.is_some());
-    let on_workers = confirmed.clone().count();
-    let has_hit_task = confirmed.any(|fault| fault.evidence_of("worker_copied").is_some());
+    let confirmed = || parts.worker_faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+    let on_workers = confirmed().count();
+    let has_hit_task = confirmed().any(|fault| fault.evidence_of("worker_copied").is_some());
     if parts.overlapping_faults == 0 && !has_hit_task && !parts.has_failed_over {
         doubts.push(
             "No fault hit a worker that copied records, or a partition with sends in flight."
@@ -74,8 +73,8 @@ pub fn may_have_lost(
     faults: &[FaultRecord],
 ) -> Option<String> {
     let injected = || faults.iter().filter(|fault| fault.asked_ms.is_some());
-    let brokers_of = |is_such: &dyn Fn(&FaultRecord) -> bool| {
-        let nodes = injected().filter(|fault| is_such(fault)).flat_map(|fault| {
+    let brokers_of = |is_selected: &dyn Fn(&FaultRecord) -> bool| {
+        let nodes = injected().filter(|fault| is_selected(fault)).flat_map(|fault| {
             fault.nodes.iter().chain(fault.legs.iter().flat_map(|leg| &leg.nodes))
         });
         BTreeSet::from_iter(nodes.filter(|node| brokers.contains_key(*node)).map(String::as_str))

@@ -16,7 +16,7 @@ use model::verdict::{Promise, VerdictKind};
 /// The name of the promise that a run tested something. Its verdict is `held` or `unknown`.
 pub const REAL_TEST: &str = "real-test";
 
-/// The likely causes come before their consequences.
+/// All obligations of the run. The likely causes of an open one come before their consequences.
 pub(crate) fn all(inputs: &Inputs) -> Vec<Obligation> {
     let mut all = vec![run_obligation(Claim::RunComplete, run::complete(inputs))];
     all.extend(run::nodes(inputs));
@@ -37,12 +37,12 @@ fn run_obligation(claim: Claim, status: Status) -> Obligation {
     Obligation { claim, subject: String::new(), status }
 }
 
-/// Met with this evidence, or else open.
+/// The status of an obligation: met if there is evidence, or else open. `gap` says what is missing.
 fn shown_by(evidence: Option<String>, gap: impl Into<String>) -> Status {
     evidence.map_or_else(|| Status::Open(gap.into()), Status::Met)
 }
 
-/// The promise that cannot hold without it.
+/// The name of the promise that cannot hold without this claim.
 pub(crate) fn promise_of(claim: Claim) -> &'static str {
     match claim {
         Claim::RunComplete
@@ -68,7 +68,8 @@ pub(crate) fn promise_of(claim: Claim) -> &'static str {
     }
 }
 
-/// Makes each promise with an open obligation unknown, unless it is broken. Adds a missing one.
+/// Makes each promise with an open obligation unknown, unless it is broken. If that promise is not
+/// in the list, it is added.
 pub(crate) fn apply(obligations: &[Obligation], promises: &mut Vec<Promise>) {
     for open in obligations.iter().filter(|obligation| obligation.gap().is_some()) {
         let name = promise_of(open.claim);
@@ -101,7 +102,7 @@ struct OpenClaim<'a> {
     further_gaps: usize,
 }
 
-/// One text for each claim with open obligations.
+/// Says what is missing, with one text for each claim that has open obligations.
 pub(crate) fn gaps<'a>(obligations: impl Iterator<Item = &'a Obligation>) -> Vec<String> {
     let mut claims: Vec<OpenClaim<'a>> = Vec::new();
     for obligation in obligations {

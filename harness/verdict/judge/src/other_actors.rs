@@ -11,7 +11,7 @@ use model::facts::LogFacts;
 use std::collections::BTreeSet;
 
 /// Why records that were acknowledged from `since_ms` on may not have had to survive.
-pub(crate) fn doubt(log: &LogFacts, since_ms: u64, inputs: &Inputs) -> Option<String> {
+pub(crate) fn why_in_doubt(log: &LogFacts, since_ms: u64, inputs: &Inputs) -> Option<String> {
     if !inputs.has_other_actors() {
         return None;
     }
@@ -48,6 +48,8 @@ pub(crate) fn doubt(log: &LogFacts, since_ms: u64, inputs: &Inputs) -> Option<St
     })
 }
 
+/// In a watch, names the brokers whose failover was not checked because they led no partition at
+/// first.
 pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
     if !inputs.expected.planned.is_watch {
         return Vec::new();

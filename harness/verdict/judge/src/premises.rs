@@ -16,8 +16,8 @@ pub(crate) fn is_assumed(name: &str, inputs: &Inputs) -> bool {
         && inputs.topic_settings().any(|topic| !topic.properties.contains_key(name))
 }
 
-/// The states of partitions whose number of replicas differs from the first one of their topic,
-/// oldest first.
+/// The states in which a reassignment had left a partition with another number of replicas than its
+/// topic was created with, oldest first.
 pub(crate) fn reassigned<'a>(inputs: &Inputs<'a>) -> Vec<&'a PartitionState> {
     let mut states = Vec::new();
     for log in &inputs.facts.logs {
@@ -31,10 +31,10 @@ pub(crate) fn reassigned<'a>(inputs: &Inputs<'a>) -> Vec<&'a PartitionState> {
     states
 }
 
-/// A setting has one entry for each change.
+/// Lists the premises. A setting has one entry for each change.
 pub(crate) fn all(inputs: &Inputs) -> Vec<Premise> {
     let mut all: Vec<Premise> = Vec::new();
-    let mut add = |subject: &str, at_ms, (name, value, basis): (&str, String, Basis)| {
+    let mut add_if_changed = |subject: &str, at_ms, (name, value, basis): (&str, String, Basis)| {
         let last = all.iter().rfind(|known| known.subject == subject && known.name == name);
         if last.is_none_or(|last| (&last.value, last.basis) != (&value, basis)) {
             let at_ms = (basis != Basis::Assumed).then_some(at_ms);
@@ -43,8 +43,8 @@ pub(crate) fn all(inputs: &Inputs) -> Vec<Premise> {
     };
     for producer in &inputs.facts.producers {
         let (settings, at_ms) = (&producer.settings, producer.opened_ms);
-        add("producers", at_ms, ("acks", settings.acks.as_str().into(), Basis::Set));
-        add(
+        add_if_changed("producers", at_ms, ("acks", settings.acks.as_str().into(), Basis::Set));
+        add_if_changed(
             "producers",
             at_ms,
             ("enable.idempotence", settings.idempotence.to_string(), Basis::Set),
@@ -53,13 +53,13 @@ pub(crate) fn all(inputs: &Inputs) -> Vec<Premise> {
     for topic in &inputs.facts.topics {
         for (at_ms, settings) in &topic.settings {
             for setting in topic_premises(settings, inputs.durability) {
-                add(&topic.name, *at_ms, setting);
+                add_if_changed(&topic.name, *at_ms, setting);
             }
         }
     }
     for state in reassigned(inputs) {
         let factor = (FACTOR, state.replicas.len().to_string(), Basis::Reported);
-        add(&format!("{}-{}", state.topic, state.partition), state.at_ms, factor);
+        add_if_changed(&format!("{}-{}", state.topic, state.partition), state.at_ms, factor);
     }
     all
 }

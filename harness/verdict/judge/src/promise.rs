@@ -38,7 +38,7 @@ pub(crate) fn all(obligations: &[Obligation], inputs: &Inputs) -> Vec<Promise> {
     promises.extend(share_groups::acknowledgements(inputs));
     promises.extend(tiers::search(inputs));
     promises.push(liveness::liveness(inputs));
-    promises.iter_mut().for_each(|promise| drivers::doubt(promise, inputs));
+    promises.iter_mut().for_each(|promise| drivers::doubt_promise(promise, inputs));
     promises.extend(tiers::remote_reads(inputs));
     promises.push(real_test::real_test(obligations, inputs));
     crate::obligations::apply(obligations, &mut promises);

@@ -35,6 +35,7 @@ pub(crate) fn judge_findings(
     rule: impl Fn(&Finding) -> Ruling,
 ) -> Promise {
     let mut ruled = 0;
+    // The first reason for each kind of ruling.
     let (mut example, mut not_covered, mut unknown) = (None, None, None);
     for finding in kinds.iter().flat_map(|kind| inputs.findings(*kind)) {
         ruled += finding.count;
@@ -66,7 +67,7 @@ pub(crate) fn judge_findings(
         )
     } else if count > ruled {
         (VerdictKind::Unknown, format!("Found {}, more than can be judged one by one.", found()))
-    } else if let Some(because) = inputs.missing_check(kinds) {
+    } else if let Some(because) = inputs.why_check_missing(kinds) {
         (VerdictKind::Unknown, because)
     } else if let Some(why) = not_covered {
         (
@@ -84,7 +85,7 @@ pub(crate) fn names_of(kinds: &[Kind]) -> Vec<String> {
     kinds.iter().map(|kind| kind.as_str().to_owned()).collect()
 }
 
-/// `No corrupted or phantom records.`
+/// The reason of a promise that held, such as `No corrupted or phantom records.`
 fn none_of(kinds: &[Kind]) -> String {
     // The names of the other kinds are nouns.
     let describes_records = |kind: &Kind| {

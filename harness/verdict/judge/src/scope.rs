@@ -9,37 +9,19 @@ use model::settings::{DurabilityModel, TopicSettings};
 use model::text::number;
 use std::collections::BTreeSet;
 
-/// `acks=all, replication factor 3, min.insync.replicas=2, clean elections`. A setting that changed
-/// has all its values: `1/2`.
+/// Describes the settings that were in force, such as `acks=all, replication factor 3,
+/// min.insync.replicas=2, clean elections`. It is empty without a producer or a topic.
 pub(crate) fn tested(inputs: &Inputs) -> String {
-    let joined = |values: BTreeSet<String>| Vec::from_iter(values).join("/");
-    let values_of =
-        |value: fn(&TopicSettings) -> String| joined(inputs.topic_settings().map(value).collect());
-    let acks =
-        inputs.facts.producers.iter().map(|producer| producer.settings.acks.as_str().to_owned());
+    let producers = inputs.facts.producers.iter();
+    let acks = distinct_values(producers.map(|producer| producer.settings.acks.as_str()));
     let created = inputs.topic_settings().map(|topic| usize::from(topic.replication_factor));
-    let factors = created.chain(reassigned(inputs).into_iter().map(|state| state.replicas.len()));
-    let acks = joined(acks.collect());
-    let factor = joined(factors.map(|count| count.to_string()).collect());
+    let changed = reassigned(inputs).into_iter().map(|state| state.replicas.len());
+    let factor = distinct_values(created.chain(changed));
     if acks.is_empty() || factor.is_empty() {
         return String::new();
     }
-    let mark = |name| if is_assumed(name, inputs) { " (assumed)" } else { "" };
     let model = match inputs.durability {
-        DurabilityModel::Isr => format!(
-            "{MIN_INSYNC}={}{}, {} elections{}{}",
-            values_of(|topic| topic.min_insync_replicas.to_string()),
-            mark(MIN_INSYNC),
-            values_of(
-                |topic| if topic.unclean_leader_election { "unclean" } else { "clean" }.into()
-            ),
-            mark(UNCLEAN),
-            if inputs.topic_settings().all(|topic| topic.flush_messages == 1) {
-                ", flush.messages=1"
-            } else {
-                ""
-            }
-        ),
+        DurabilityModel::Isr => isr_settings(inputs),
         DurabilityModel::Majority if inputs.topic_settings().all(majority::syncs) => {
             "a majority with fsync".into()
         }
@@ -49,21 +31,47 @@ pub(crate) fn tested(inputs: &Inputs) -> String {
     format!("acks={acks}, replication factor {factor}, {model}")
 }
 
-/// Only what no promise reports as unknown.
+/// Describes the settings of a cluster with ISRs: `min.insync.replicas=2, clean elections`.
+fn isr_settings(inputs: &Inputs) -> String {
+    let topics = || inputs.topic_settings();
+    let mark_if_assumed = |name| if is_assumed(name, inputs) { " (assumed)" } else { "" };
+    let min_insync = distinct_values(topics().map(|topic| topic.min_insync_replicas));
+    let elections = distinct_values(
+        topics().map(|topic| if topic.unclean_leader_election { "unclean" } else { "clean" }),
+    );
+    let mut parts = vec![
+        format!("{MIN_INSYNC}={min_insync}{}", mark_if_assumed(MIN_INSYNC)),
+        format!("{elections} elections{}", mark_if_assumed(UNCLEAN)),
+    ];
+    if topics().all(|topic| topic.flush_messages == 1) {
+        parts.push("flush.messages=1".into());
+    }
+    parts.join(", ")
+}
+
+/// All values that a setting had, such as `1/2` for one that changed.
+fn distinct_values<T: ToString>(values: impl Iterator<Item = T>) -> String {
+    let distinct = BTreeSet::from_iter(values.map(|value| value.to_string()));
+    Vec::from_iter(distinct).join("/")
+}
+
+/// Lists what the run did not check, each with the reason. It leaves out what a promise already
+/// reports as unknown.
 pub(crate) fn not_checked(obligations: &[Obligation], inputs: &Inputs) -> Vec<String> {
     let mut items = match inputs.replicas {
         Some(report) => uncompared_replicas(report, inputs),
         None => vec!["replicas: the run did not compare them".to_owned()],
     };
     for obligation in obligations {
-        if let (Claim::TransactionAborted, Status::Waived(why)) =
-            (obligation.claim, &obligation.status)
+        if obligation.claim == Claim::TransactionAborted
+            && let Status::Waived(why) = &obligation.status
         {
             items.push(format!("whether readers receive aborted records: {why}"));
         }
     }
-    let unknown = inputs.faults.iter().find_map(|fault| fault.evidence_of("peers_unknown"));
-    items.extend(unknown.map(ToString::to_string));
+    // This evidence says why it is unknown whether other brokers reach a node after its fault.
+    let peers_unknown = inputs.faults.iter().find_map(|fault| fault.evidence_of("peers_unknown"));
+    items.extend(peers_unknown.map(ToString::to_string));
     items.extend(crate::promise::tiers::not_checked(inputs));
     if inputs.counts.ok_removed_unread > 0 {
         items.push(format!(
@@ -90,6 +98,7 @@ pub(crate) fn not_checked(obligations: &[Obligation], inputs: &Inputs) -> Vec<St
     items
 }
 
+/// Lists what the comparison of replicas left out: whole logs, and the oldest offsets of others.
 fn uncompared_replicas(report: &ReplicaReport, inputs: &Inputs) -> Vec<String> {
     let mut items = Vec::new();
     match report.omitted.as_slice() {
@@ -102,6 +111,7 @@ fn uncompared_replicas(report: &ReplicaReport, inputs: &Inputs) -> Vec<String> {
             items.push(format!("replicas of {log} and {} more: {why}", others.len()))
         }
     }
+    // For each log, the number of offsets from its start to where the comparison began.
     let uncompared = report.logs.iter().filter_map(|compared| {
         let start = inputs.log(compared.log)?.start?;
         u64::try_from(compared.from.saturating_sub(start)).ok()

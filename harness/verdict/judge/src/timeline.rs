@@ -44,7 +44,9 @@ pub(crate) enum Election {
 /// Copies of a log that were destroyed at one time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Destruction {
+    /// The earliest time at which it can have happened.
     pub(crate) from_ms: u64,
+    /// The time at which it counts as done.
     pub(crate) at_ms: u64,
     /// Until then, an observed ISR may be the one from before the destruction.
     until_ms: u64,
@@ -54,7 +56,7 @@ pub(crate) struct Destruction {
     pub(crate) by_fault: Option<Destroys>,
     pub(crate) brokers: BTreeSet<i32>,
     /// A probe confirmed the fault.
-    pub(crate) sure: bool,
+    pub(crate) is_confirmed: bool,
 }
 
 /// The observed states of a log, oldest first.
@@ -127,7 +129,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// The smallest number of replicas between these times, ± [`SLACK_MS`].
-    pub(crate) fn replicas_least(&self, from_ms: u64, to_ms: u64) -> Option<usize> {
+    pub(crate) fn fewest_replicas(&self, from_ms: u64, to_ms: u64) -> Option<usize> {
         let seen = self.between(from_ms, to_ms).iter().map(|state| state.replicas.len());
         seen.filter(|count| *count > 0).min()
     }
@@ -142,6 +144,7 @@ impl<'a> Timeline<'a> {
         fewest.into_iter().chain(last.last())
     }
 
+    /// The states that were in force between these times, ± [`SLACK_MS`].
     fn between(&self, from_ms: u64, to_ms: u64) -> &[&'a PartitionState] {
         let (from_ms, to_ms) = (from_ms.saturating_sub(SLACK_MS), to_ms.saturating_add(SLACK_MS));
         let first = self.states.partition_point(|state| state.at_ms <= from_ms).saturating_sub(1);
@@ -157,12 +160,16 @@ impl<'a> Timeline<'a> {
             if before.leader >= 0 {
                 leader = Some(before.leader);
             }
-            let Some(from) = leader.filter(|_| after.leader >= 0) else { continue };
+            let Some(from) = leader else { continue };
+            if after.leader < 0 {
+                continue;
+            }
             // Each election increments the leader epoch: a larger difference means that one was not
             // observed.
             let epochs = i64::from(after.leader_epoch) - i64::from(before.leader_epoch);
             let missed = epochs > 1 || self.was_unobserved(before.at_ms, after.at_ms);
-            if after.leader == from && !(missed && epochs > 0) {
+            let may_be_reelected = missed && epochs > 0;
+            if after.leader == from && !may_be_reelected {
                 continue;
             }
             let eligible = before.isr.contains(&after.leader) || before.elr.contains(&after.leader);
@@ -172,7 +179,7 @@ impl<'a> Timeline<'a> {
                 (true, false) => Election::Clean,
             };
             let (at_ms, to) = (after.at_ms, after.leader);
-            let since_ms = self.unobserved_until(at_ms).unwrap_or(at_ms);
+            let since_ms = self.unobserved_since_ms(at_ms).unwrap_or(at_ms);
             let is_preferred = after.replicas.first() == Some(&to) && after.isr.contains(&from);
             let looks_requested =
                 election == Election::Clean && (is_preferred || !after.replicas.contains(&from));
@@ -182,7 +189,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// The start of the period without responses that ended just before this time.
-    fn unobserved_until(&self, at_ms: u64) -> Option<u64> {
+    fn unobserved_since_ms(&self, at_ms: u64) -> Option<u64> {
         let just_before = |until: u64| until <= at_ms && until.saturating_add(SLACK_MS) >= at_ms;
         let ended = self.unobserved.iter().filter(|(_, until)| just_before(*until));
         ended.map(|(since, _)| *since).min()
@@ -206,20 +213,20 @@ impl<'a> Timeline<'a> {
         self.states.iter().find(full).map(|state| state.at_ms)
     }
 
-    /// Destroyed copies of records that were acknowledged from `first_ms` to `since_ms`. Only
-    /// destructions at `since_ms` or later count.
+    /// Destroyed copies of records that were acknowledged from `first_ms` to `last_ms`. Only
+    /// destructions at `last_ms` or later count.
     pub(crate) fn destructions(
         &self,
         topic: Option<&TopicFacts>,
         first_ms: u64,
-        since_ms: u64,
+        last_ms: u64,
     ) -> Vec<Destruction> {
         let replicas: BTreeSet<i32> =
             self.states.iter().flat_map(|state| state.replicas.iter().copied()).collect();
         let mut destructions: Vec<Destruction> = Vec::new();
         for fault in self.faults {
             let Some(at_ms) = destroyed_ms(fault) else { continue };
-            if at_ms.saturating_add(SLACK_MS) < since_ms
+            if at_ms.saturating_add(SLACK_MS) < last_ms
                 || !destroys_records(fault, topic, first_ms, at_ms)
             {
                 continue;
@@ -241,11 +248,11 @@ impl<'a> Timeline<'a> {
                 cleared_ms: fault.cleared_ms.unwrap_or(u64::MAX),
                 by_fault: Some(fault.destroys),
                 brokers,
-                sure: fault.confirmed_ms.is_some(),
+                is_confirmed: fault.confirmed_ms.is_some(),
             });
         }
         destructions.extend(
-            self.removals().filter(|removal| removal.at_ms.saturating_add(SLACK_MS) >= since_ms),
+            self.removals().filter(|removal| removal.at_ms.saturating_add(SLACK_MS) >= last_ms),
         );
         destructions.sort_by_key(|destruction| destruction.at_ms);
         destructions
@@ -267,7 +274,7 @@ impl<'a> Timeline<'a> {
                 cleared_ms: at_ms,
                 by_fault: None,
                 brokers,
-                sure: true,
+                is_confirmed: true,
             };
             (!removal.brokers.is_empty()).then_some(removal)
         })
@@ -275,7 +282,7 @@ impl<'a> Timeline<'a> {
 
     /// Whether one of these destructions left no in-sync or eligible replica with its copy. `None`:
     /// the observer did not see the ISR.
-    pub(crate) fn emptied(&self, destructions: &[Destruction]) -> Option<bool> {
+    pub(crate) fn left_no_intact_replica(&self, destructions: &[Destruction]) -> Option<bool> {
         let mut known = destructions.is_empty();
         for (index, destruction) in destructions.iter().enumerate() {
             let mut destroyed = destruction.brokers.clone();
@@ -409,6 +416,7 @@ pub(crate) fn settings_between(
     let first = topic.settings.partition_point(|(since_ms, _)| *since_ms <= from_ms);
     let within = topic.settings.iter().skip(first.saturating_sub(1));
     let until = to_ms.max(from_ms);
+    // The first one always counts, as in `settings_at`.
     within
         .enumerate()
         .take_while(move |(index, (since_ms, _))| *index == 0 || *since_ms <= until)

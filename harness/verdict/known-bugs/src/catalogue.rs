@@ -1,8 +1,8 @@
-//! The entries, the worst effects first.
+//! Lists the known bugs, the worst effects first.
 
 use crate::{Bug, Component, Effect, Feature, Plan, Release};
 
-/// Of the last review of the entries and of the list of releases.
+/// The date of the last review of the entries and of the list of releases.
 pub const DATE: &str = "2027-01-10";
 
 const DEFAULTS: Bug = Bug {

@@ -1,7 +1,7 @@
 //! The catalogue of real bugs of Apache Kafka, its Java client and MirrorMaker.
 //!
-//! Searches name their findings by it, and audits the bugs that a cluster may have. It is not
-//! complete: a release without an entry is not free of bugs.
+//! A search names its findings by it, and an audit lists from it the bugs that a cluster may have.
+//! It is not complete: a release without an entry is not free of bugs.
 
 mod catalogue;
 mod release;
@@ -18,7 +18,7 @@ pub struct Bug {
     /// What happens, in lower case.
     pub title: &'static str,
     pub ticket: Option<&'static str>,
-    /// From the root of the repository.
+    /// The path of the page that describes it, from the root of the repository.
     pub page: Option<&'static str>,
     pub component: Component,
     pub effect: Effect,
@@ -32,7 +32,7 @@ pub struct Bug {
     pub needs: &'static [Feature],
     /// What else has to happen, in sentences.
     pub conditions: &'static str,
-    /// Apart from an upgrade, in sentences.
+    /// What helps against it, apart from an upgrade, in sentences.
     pub remedy: &'static str,
     pub plan: Option<Plan>,
 }
@@ -80,7 +80,7 @@ pub enum Feature {
 /// A plan that shows the bug on a local cluster of an affected release.
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
-    /// TOML
+    /// The plan file, in TOML.
     pub text: &'static str,
     pub seed: u64,
     /// A key of the plan, and the value with which the same run holds.
@@ -98,14 +98,18 @@ impl Bug {
         let has_backport =
             self.fixed_in.iter().any(|fix| fix.is_same_minor(release) && *fix <= release);
         let is_after_fixes = self.fixed_in.last().is_some_and(|fix| *fix <= release);
-        self.since <= Some(release) && !has_backport && !is_after_fixes
+        self.is_introduced_in_or_before(release) && !has_backport && !is_after_fixes
     }
 
     /// Like [`Bug::affects`], for a cluster that has everything in [`Bug::needs`]. A fix that is a
     /// feature has no effect while the feature is disabled, as it is after an upgrade.
     pub fn can_affect(&self, release: Release) -> bool {
         let is_fixed_by_feature = self.needs.contains(&Feature::NoElr);
-        self.affects(release) || is_fixed_by_feature && self.since <= Some(release)
+        self.affects(release) || is_fixed_by_feature && self.is_introduced_in_or_before(release)
+    }
+
+    fn is_introduced_in_or_before(&self, release: Release) -> bool {
+        self.since.is_none_or(|since| since <= release)
     }
 
     /// Whether it was observed in this release, or in both an older and a newer one.
@@ -114,7 +118,7 @@ impl Bug {
         release.is_known() && self.affects(release) && (oldest..=newest).contains(&release)
     }
 
-    /// `from 2.8.0; fixed in 3.9.2, 4.0.2; seen in 3.9.1`
+    /// Describes the affected releases: `from 2.8.0; fixed in 3.9.2, 4.0.2; seen in 3.9.1`.
     pub fn releases(&self) -> String {
         let list = |releases: &[Release]| {
             Vec::from_iter(releases.iter().map(Release::to_string)).join(", ")

@@ -10,7 +10,7 @@ pub struct Release(pub [u32; 3]);
 /// All releases that differ only in their patch number. The protocol cannot tell them apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Minor {
-    /// At the catalogue's date.
+    /// Its newest release at the catalogue's date.
     pub newest: Release,
     /// The highest level of `metadata.version` that its brokers support, by Kafka's
     /// `MetadataVersion.latestProduction`; `None`: it has no such feature.
@@ -21,7 +21,7 @@ const fn minor(newest: [u32; 3], metadata_level: Option<i16>) -> Minor {
     Minor { newest: Release(newest), metadata_level }
 }
 
-/// Ascending.
+/// The minor releases that the catalogue covers, ascending.
 pub const MINORS: [Minor; 16] = [
     minor([2, 8, 2], None),
     minor([3, 0, 2], None),

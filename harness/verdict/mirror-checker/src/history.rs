@@ -40,7 +40,7 @@ impl fmt::Display for Site {
 /// One line of the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// By the clock of the run, which leaves out the pauses of the harness.
+    /// When it was recorded, by the clock of the run, which leaves out the pauses of the harness.
     pub at_ms: u64,
     #[serde(flatten)]
     pub event: Event,
@@ -107,8 +107,8 @@ pub struct Settings {
     pub replication_factor: u32,
     /// Every effective property, defaults included.
     pub properties: BTreeMap<String, String>,
-    /// Of a source: the properties that are set on the topic itself, without those that the mirror
-    /// is configured to leave out. MirrorMaker's default exclusions need not be removed.
+    /// The properties that are set on a source topic itself, without those that the mirror is
+    /// configured to leave out. MirrorMaker's default exclusions need not be removed.
     pub overridden: Vec<String>,
 }
 
@@ -140,15 +140,16 @@ pub enum Departure {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum Event {
-    /// Precedes every other event about the topic. A copy need not exist yet.
+    /// Declares a topic, before every other event about it. A copy need not exist yet.
     Topic { topic: TopicRef, site: Site, name: String },
     /// The mirror is to copy `source` to `copy`. If it claims only ACLs, neither has to exist.
     Flow { source: TopicRef, copy: TopicRef, claims: Claims },
     /// The topic's id changed, or the topic was deleted.
     Recreated { topic: TopicRef },
-    /// The last of these for each topic counts.
+    /// The topic's settings were described. The last such event of each topic counts.
     Settings { topic: TopicRef, settings: Settings },
-    /// The last of these counts. It is left out if the cluster does not describe ACLs.
+    /// The topic's ACLs; the last such event counts. There is none if the cluster does not describe
+    /// ACLs.
     Acls { topic: TopicRef, acls: Vec<Acl> },
     /// At the end: all topics of a cluster whose names contain the name of a source.
     Listed { site: Site, topics: Vec<String> },
@@ -165,11 +166,11 @@ pub enum Event {
     ReadToEnd { log: LogRef, pass: Pass, start: i64, end: i64 },
     /// Record batches of a copy, without control batches; a sample is enough. The counts add up.
     Batches { log: LogRef, transactional: u64, plain: u64 },
-    /// Precedes the commits of the group.
+    /// Declares a group, before its commits.
     Group { group: String, kind: GroupKind },
     /// The group is about to commit these offsets.
     Commit { group: String, offsets: Vec<(LogRef, i64)> },
-    /// The coordinator acknowledged them. Any other outcome is indeterminate.
+    /// The coordinator acknowledged the commit. Any other outcome is indeterminate.
     Committed { group: String, offsets: Vec<(LogRef, i64)> },
     /// A record of the checkpoints topic; `log` is the copy.
     Checkpoint { group: String, log: LogRef, source_offset: i64, offset: i64 },

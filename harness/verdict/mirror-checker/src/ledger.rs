@@ -1,4 +1,4 @@
-//! What the checks have found, what they have examined, and what they could not observe.
+//! Collects what the checks have found, what they have examined, and what they could not observe.
 
 use crate::kind::Kind;
 use crate::observed::{Observed, Topic};
@@ -34,26 +34,33 @@ pub(crate) enum Ruling {
 }
 
 impl Ruling {
-    /// This excuse, or else the other one.
+    /// Keeps this ruling if it is an excuse (not `Broken`), and returns `other` if it is none.
     pub fn or(self, other: Ruling) -> Ruling {
         if matches!(self, Ruling::Broken) { other } else { self }
     }
 
+    /// `Unknown` if the condition holds, and `Broken` if it does not.
     pub fn unknown_if(condition: bool, why: &str) -> Ruling {
         if condition { Ruling::Unknown(why.into()) } else { Ruling::Broken }
     }
 
-    /// For an anomaly that a loss of the topic's records would explain. `is_proven`: readers saw
-    /// such a loss.
-    pub fn after_loss(topic: &Topic, is_proven: bool) -> Ruling {
-        match (&topic.may_lose, is_proven) {
-            (None, _) => Ruling::Broken,
-            (Some(why), true) => Ruling::NotPromised(format!("{topic} lost records: {why}")),
-            (Some(why), false) => Ruling::Unknown(format!("{topic} may have lost records: {why}")),
+    /// Rules on an anomaly that follows from a loss of the topic's records which readers saw.
+    pub fn after_proven_loss(topic: &Topic) -> Ruling {
+        match &topic.why_may_lose {
+            Some(why) => Ruling::NotPromised(format!("{topic} lost records: {why}")),
+            None => Ruling::Broken,
         }
     }
 
-    /// For a record, translation or setting that had not reached the target at the end.
+    /// Rules on an anomaly that a loss of the topic's records would explain, without proof of one.
+    pub fn after_possible_loss(topic: &Topic) -> Ruling {
+        match &topic.why_may_lose {
+            Some(why) => Ruling::Unknown(format!("{topic} may have lost records: {why}")),
+            None => Ruling::Broken,
+        }
+    }
+
+    /// Rules on a record, translation or setting that had not reached the target at the end.
     pub fn after_waiting(observed: &Observed) -> Ruling {
         match observed.settled {
             Some(_) if observed.healed_ms.is_none() => {
@@ -69,6 +76,7 @@ impl Ruling {
     }
 }
 
+/// What a check has found. With its place and its [`Ruling`] it becomes a [`Finding`].
 pub(crate) struct Anomaly {
     pub kind: Kind,
     pub count: u64,
@@ -81,7 +89,8 @@ pub(crate) struct Ledger {
     pub findings: Vec<Finding>,
     /// How many records, translations and so on were examined.
     pub examined: BTreeMap<Subject, u64>,
-    /// The first reason why the promise cannot be held.
+    /// For each subject that was not observed completely, the first reason. Its promise cannot be
+    /// held.
     pub unobserved: BTreeMap<Subject, String>,
 }
 
@@ -98,14 +107,15 @@ impl Ledger {
         self.findings.push(finding);
     }
 
-    pub fn examine(&mut self, subject: Subject, count: usize) {
+    pub fn count_examined(&mut self, subject: Subject, count: usize) {
         *self.examined.entry(subject).or_default() += count as u64;
     }
 
-    pub fn miss(&mut self, subject: Subject, why: impl Into<String>) {
+    pub fn note_unobserved(&mut self, subject: Subject, why: impl Into<String>) {
         self.unobserved.entry(subject).or_insert_with(|| why.into());
     }
 
+    /// The findings, worst first, with at most [`FINDINGS_OF_A_KIND_MAX`] of each kind.
     pub fn worst_findings(mut self) -> Vec<Finding> {
         self.findings.sort_by_key(rank);
         let mut counts = [0; Kind::ALL.len()];

@@ -1,8 +1,8 @@
 //! Checks a mirror between two clusters, and measures what a failover costs.
 //!
-//! The [`Checker`] keeps what a [`history`] has `observed`. At the end each `partition` of a source
-//! is matched with its copy by stamp; the `checks` write anomalies to the `ledger`, from which the
-//! `promises` of the [`report`] follow.
+//! The [`Checker`] collects the events of a [`history`] (module `observed`). At the end it matches
+//! the records of each source partition with those of its copy by their stamps (`partition`). The
+//! `checks` write anomalies to the `ledger`, and `promises` derives the [`report`]'s verdicts.
 //!
 //! Guarantees: a promise is held only if its subject was observed. An anomaly is excused only with
 //! proof; one that merely may have a legal cause is unknown. Memory is 24 bytes for each record
@@ -59,10 +59,11 @@ impl Checker {
     }
 }
 
+/// Checks one mirrored topic, and adds its measurements to the report.
 fn check_flow(observed: &Observed, flow: &Flow, ledger: &mut Ledger, report: &mut Report) {
     let (source, copy) = observed.topics_of(flow);
     checks::topics::check(observed, flow, ledger);
-    if observed.is_only_a_name(flow) {
+    if observed.has_only_acls(flow) {
         return;
     }
     let mut lag = lag::Meter::until(observed.load_end_ms);

@@ -1,10 +1,11 @@
-//! One partition as all of its readers saw it: a row for each record at each offset.
+//! Merges all reads of one partition into a [`Log`], with one [`Row`] for each record at each
+//! offset.
 
 use crate::history::{Pass, RecordId, Seen};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// A record's id in 8 bytes. No session sends 2^32 records.
+/// A record's id (session, sequence) in 8 bytes, not its Kafka key. No session sends 2^32 records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Key(u32, u32);
 
@@ -21,13 +22,15 @@ pub(crate) enum Content {
     Misplaced,
 }
 
+/// One record at one offset, however often it was read there.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Row {
     pub offset: i64,
     pub key: Key,
     pub content: Content,
+    /// When any pass first read it.
     first_ms: u32,
-    /// By [`Pass`].
+    /// Whether each [`Pass`] has read it, indexed by the pass.
     read_by: [bool; 3],
 }
 
@@ -70,20 +73,23 @@ impl Row {
 
 #[derive(Default)]
 pub(crate) struct Log {
-    /// By offset. After a truncation an offset can have several.
+    /// Sorted by offset. After a truncation an offset can have several rows.
     pub rows: Vec<Row>,
-    /// Rows that belong between those, until the log is closed.
+    /// Rows that were read out of order. [`Log::close`] merges them into `rows`.
     unsorted: Vec<Row>,
     /// The offsets of records without a stamp of the run.
     pub foreign: BTreeSet<i64>,
-    /// `None`: the final read is incomplete.
+    /// From the log start offset to the high watermark; `None`: the final read is incomplete.
     pub bounds: Option<Range<i64>>,
     pub was_read_uncommitted: bool,
 }
 
 impl Log {
-    pub fn add(&mut self, read: (i64, Seen), pass: Pass, at_ms: u32) {
-        let Some(row) = Row::new(read, pass, at_ms) else { return self.foreign.extend([read.0]) };
+    pub fn add(&mut self, (offset, seen): (i64, Seen), pass: Pass, at_ms: u32) {
+        let Some(row) = Row::new((offset, seen), pass, at_ms) else {
+            self.foreign.insert(offset);
+            return;
+        };
         if self.rows.last().is_none_or(|last| last.offset < row.offset) {
             return self.rows.push(row);
         }
@@ -111,6 +117,7 @@ impl Log {
     /// Whether a row was read for every offset below `end`.
     pub fn is_dense_below(&self, end: i64) -> bool {
         let below = &self.rows[..self.rows.partition_point(|row| row.offset < end)];
-        below.chunk_by(|row, next| row.offset == next.offset).count() as i64 >= end
+        let distinct_offsets = below.chunk_by(|row, next| row.offset == next.offset).count();
+        distinct_offsets as i64 >= end
     }
 }

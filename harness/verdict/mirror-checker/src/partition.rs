@@ -1,4 +1,4 @@
-//! A partition of a source and the same partition of its copy, matched by stamp.
+//! Matches the records of a source partition with those of its copy, by their stamps.
 //!
 //! Offsets of the two are never compared, so transaction markers do not matter. A record that its
 //! producer wrote to the source several times is one [`Record`], at its first offset.
@@ -9,14 +9,16 @@ use crate::log::{Content, Key, Row};
 use crate::observed::{Activity, Flow, Observed, Topic};
 use rustc_hash::FxHashMap;
 
+/// A record of the source, and what the copy has of it.
 pub(crate) struct Record<'a> {
-    /// In the source.
+    /// Its first occurrence in the source.
     pub row: &'a Row,
     pub times_in_source: u32,
     pub times_in_copy: u32,
-    /// Its offsets in the copy, if it is copied.
+    /// Its lowest and its highest offset in the copy. They mean nothing unless it is copied.
     pub first_copy: i64,
     pub last_copy: i64,
+    /// When it was first read from the copy during the run.
     pub copied_ms: Option<u32>,
     /// The target has lost a copy of it.
     pub has_lost_copy: bool,
@@ -35,6 +37,7 @@ impl<'a> Record<'a> {
         }
     }
 
+    /// Whether a reader with `read_committed` has read it from the source.
     pub fn is_committed(&self) -> bool {
         self.row.was_read(Pass::Live) || self.row.was_read(Pass::Final)
     }
@@ -48,6 +51,7 @@ impl<'a> Record<'a> {
     }
 }
 
+/// A partition of a source, together with the same partition of its copy.
 pub(crate) struct Partition<'a> {
     pub observed: &'a Observed,
     pub claims: Claims,
@@ -56,11 +60,11 @@ pub(crate) struct Partition<'a> {
     pub copy_topic: &'a Topic,
     pub source: &'a Activity,
     pub copy: &'a Activity,
-    /// In the order of the source, without those that it has lost.
+    /// The records of the source in its order, without those that it has lost.
     pub records: Vec<Record<'a>>,
     /// Rows that the source has lost.
     pub truncated: Vec<&'a Row>,
-    /// Rows of the copy that are none of `records`, or differ from theirs.
+    /// Rows of the copy that match none of `records`, or whose content differs from their match.
     pub strays: Vec<&'a Row>,
 }
 
@@ -79,12 +83,13 @@ impl<'a> Partition<'a> {
             truncated: Vec::new(),
             strays: Vec::new(),
         };
-        let indexes = partition.list_source();
+        let indexes = partition.index_source();
         partition.match_copy(&indexes);
         partition
     }
 
-    fn list_source(&mut self) -> FxHashMap<Key, u32> {
+    /// Fills `records` and `truncated`. Returns the index of each record in `records`.
+    fn index_source(&mut self) -> FxHashMap<Key, u32> {
         let mut indexes = FxHashMap::default();
         for row in &self.source.log.rows {
             if self.source_topic.has_lost(&self.source.log, row) {
@@ -100,6 +105,7 @@ impl<'a> Partition<'a> {
         indexes
     }
 
+    /// Notes in `records` where the copy has each of them, and fills `strays`.
     fn match_copy(&mut self, indexes: &FxHashMap<Key, u32>) {
         let copy = self.copy;
         for row in &copy.log.rows {
@@ -131,7 +137,8 @@ impl<'a> Partition<'a> {
         self.records.iter().filter(|record| record.is_committed())
     }
 
-    /// The records up to the last one that is copied, and the rest.
+    /// Splits the records into those that the mirror has passed, up to the last one that it has
+    /// copied, and the rest.
     pub fn split_at_mirror(&self) -> (&[Record<'a>], &[Record<'a>]) {
         let last = self.records.iter().rposition(Record::is_copied);
         self.records.split_at(last.map_or(0, |last| last + 1))
@@ -144,7 +151,7 @@ impl<'a> Partition<'a> {
     }
 
     /// Why the two logs cannot be compared.
-    pub fn doubt(&self) -> Option<String> {
+    pub fn why_incomparable(&self) -> Option<String> {
         let sides = [(self.source_topic, self.source), (self.copy_topic, self.copy)];
         for (topic, activity) in sides {
             if topic.is_recreated {
@@ -160,9 +167,9 @@ impl<'a> Partition<'a> {
         None
     }
 
-    /// Says so if the copy has removed its oldest records, and the history does not show that its
-    /// retention may have applied in this run.
-    pub fn unexplained_removal(&self) -> Option<String> {
+    /// Returns a reason if the copy has removed its oldest records, and the history does not show
+    /// that its retention may have applied in this run.
+    pub fn why_removal_is_unexplained(&self) -> Option<String> {
         /// Allows for the mirror's catch-up and the final reads.
         const AFTER_HEALING_MS: u64 = 3_600_000;
         let (topic, start) = (self.copy_topic, self.copy.log.start());
@@ -184,13 +191,14 @@ impl<'a> Partition<'a> {
         })
     }
 
-    /// For an anomaly that a loss of records on either side could have caused. A loss elsewhere in
-    /// the partition does not prove that it did.
+    /// `Broken`, or `Unknown` if either side may have lost records. A loss elsewhere in the
+    /// partition does not prove that a loss caused the anomaly.
     pub fn unless_lossy(&self) -> Ruling {
-        Ruling::after_loss(self.source_topic, false).or(Ruling::after_loss(self.copy_topic, false))
+        Ruling::after_possible_loss(self.source_topic)
+            .or(Ruling::after_possible_loss(self.copy_topic))
     }
 
-    /// For an anomaly that the removal of unread records from either log could have caused.
+    /// `Broken`, or `Unknown` if either log may have removed records that no reader had read.
     pub fn unless_removed(&self) -> Ruling {
         let ruling_for = |topic: &Topic, Activity { log, .. }: &Activity| {
             let why = format!("retention or compaction of {topic} may have removed unread records");
@@ -199,9 +207,10 @@ impl<'a> Partition<'a> {
         ruling_for(self.source_topic, self.source).or(ruling_for(self.copy_topic, self.copy))
     }
 
-    /// Reports an anomaly that follows from the comparison of the two logs.
+    /// Reports an anomaly that follows from the comparison of the two logs. If they cannot be
+    /// compared, it is `Unknown` whatever the ruling.
     pub fn report(&self, ledger: &mut Ledger, anomaly: Anomaly, ruling: Ruling) {
-        let ruling = self.doubt().map_or(ruling, Ruling::Unknown);
+        let ruling = self.why_incomparable().map_or(ruling, Ruling::Unknown);
         ledger.add(self.copy_topic, Some(self.number), anomaly, ruling);
     }
 }

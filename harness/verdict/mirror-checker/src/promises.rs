@@ -1,7 +1,11 @@
 //! The promises of a mirror, and the verdict on each.
 //!
-//! The first that applies: broken or unknown by a finding; not promised if the mirror does not
-//! claim it; unknown if a part was not observed; not promised if an anomaly was excused; held.
+//! A promise gets the first of these verdicts that applies:
+//! 1. broken or unknown, if one of its findings is;
+//! 2. not promised, if the mirror does not claim it;
+//! 3. unknown, if a part of its subject was not observed;
+//! 4. not promised, if an anomaly was excused;
+//! 5. held.
 
 use crate::kind::Kind;
 use crate::ledger::{Ledger, Subject, counted, rank};
@@ -9,10 +13,12 @@ use crate::observed::{Observed, Topic};
 use crate::report::{Finding, Report};
 use model::verdict::{Promise, VerdictKind};
 
+/// The definition of one promise.
 struct Terms {
     subject: Subject,
     name: &'static str,
     promised: &'static str,
+    /// The kinds of anomalies that break it.
     kinds: &'static [Kind],
     /// Why it held: the text before the number of what was examined, and the noun after it.
     held: (&'static str, &'static str),
@@ -105,9 +111,12 @@ pub(crate) fn judge(observed: &Observed, ledger: &Ledger, report: &mut Report) {
     for terms in PROMISES.iter().filter(|terms| has_drill || terms.subject != Subject::Failover) {
         let findings = ledger.findings.iter().filter(|finding| terms.kinds.contains(&finding.kind));
         let worst = findings.clone().min_by_key(|finding| rank(finding));
-        let (verdict, because) = match (worst, without_findings(terms, observed, ledger, report)) {
-            (Some(worst), Ok(unknown @ (VerdictKind::Unknown, _))) if worst.verdict < unknown.0 => {
-                unknown
+        let without_findings = verdict_without_findings(terms, observed, ledger, report);
+        let (verdict, because) = match (worst, without_findings) {
+            (Some(worst), Ok((VerdictKind::Unknown, why)))
+                if worst.verdict == VerdictKind::NotPromised =>
+            {
+                (VerdictKind::Unknown, why)
             }
             (Some(worst), _) => (worst.verdict, sentence(worst, findings.clone().count() - 1)),
             (None, Ok(verdict)) => verdict,
@@ -129,8 +138,9 @@ pub(crate) fn judge(observed: &Observed, ledger: &Ledger, report: &mut Report) {
     }
 }
 
-/// An error: the run had nothing with which to check the promise.
-fn without_findings(
+/// The verdict that the promise has if there are no findings, with its reason. `Err` is an entry
+/// for `Report::not_checked`: the run had nothing with which to check the promise.
+fn verdict_without_findings(
     &Terms { subject, held: (text, noun), .. }: &Terms,
     observed: &Observed,
     ledger: &Ledger,
@@ -145,33 +155,35 @@ fn without_findings(
     }
     let examined = ledger.examined.get(&subject).copied().unwrap_or(0);
     // Translations that the mirror publishes have to be safe, whatever it claims.
-    if let Some(why) = unclaimed(subject, observed, report)
+    if let Some(why) = why_unclaimed(subject, observed, report)
         && !(subject == Subject::Translation && examined > 0)
     {
         return Ok((VerdictKind::NotPromised, why));
     }
     let unread = match subject {
-        Subject::Translation => observed.checkpoints_unread.as_ref(),
-        Subject::Settings | Subject::Acls => observed.settings_unread.as_ref(),
+        Subject::Translation => observed.why_checkpoints_unread.as_ref(),
+        Subject::Settings | Subject::Acls => observed.why_settings_unread.as_ref(),
         _ => None,
     };
-    match (ledger.unobserved.get(&subject).or(unread), examined, subject) {
-        (Some(why), ..) => unknown(why),
-        (None, 1.., Subject::CatchUp) if let Some(why) = &observed.restarted => {
+    if let Some(why) = ledger.unobserved.get(&subject).or(unread) {
+        return unknown(why);
+    }
+    match (examined, subject) {
+        (1.., Subject::CatchUp) if let Some(why) = &observed.why_restarted => {
             Ok((VerdictKind::NotPromised, format!("the mirror did not recover by itself: {why}")))
         }
-        (None, 1.., _) => Ok((VerdictKind::Held, format!("{text} {}", counted(examined, noun)))),
-        (None, 0, Subject::Isolation) => {
+        (1.., _) => Ok((VerdictKind::Held, format!("{text} {}", counted(examined, noun)))),
+        (0, Subject::Isolation) => {
             Err("whether the mirror leaves out aborted records: none was read from a source")
         }
-        (None, 0, Subject::Acls) => {
+        (0, Subject::Acls) => {
             Err("the mirroring of ACLs: the sources have none, or a cluster does not describe them")
         }
-        (None, 0, _) => unknown(&format!("no {noun} was observed")),
+        (0, _) => unknown(&format!("no {noun} was observed")),
     }
 }
 
-fn unclaimed(subject: Subject, observed: &Observed, report: &Report) -> Option<String> {
+fn why_unclaimed(subject: Subject, observed: &Observed, report: &Report) -> Option<String> {
     let mut claims = observed.flows.iter().map(|flow| flow.claims);
     let (is_claimed, action) = match subject {
         Subject::ExactlyOnce if !claims.any(|claim| claim.exactly_once) => {
@@ -189,6 +201,7 @@ fn unclaimed(subject: Subject, observed: &Observed, report: &Report) -> Option<S
     (!is_claimed).then(|| format!("the mirror is not known to {action}"))
 }
 
+/// Describes a finding with its place, and says how many others there are.
 fn sentence(Finding { topic, site, partition, because, .. }: &Finding, others: usize) -> String {
     let partition = partition.map_or(String::new(), |number| format!("partition {number} of "));
     let more = match others {

@@ -14,10 +14,10 @@ const PROXY_DELAY_MS: u64 = 500;
 #[derive(Debug)]
 pub(crate) struct Anomaly {
     pub kind: Kind,
-    /// Of a lost record.
+    /// Where the record was lost; `None` for the other kinds.
     pub cause: Option<Cause>,
     pub output: usize,
-    /// `None`: no record of some key has arrived since the last fault.
+    /// The record's number. `None`: no record of some key has arrived since the last fault.
     pub record: Option<u32>,
     /// The latest time at which it can have happened. [`u64::MAX`]: at the end of the run.
     pub at_ms: u64,
@@ -47,7 +47,7 @@ impl Anomaly {
     }
 }
 
-/// `healed_ms`: when the last fault was healed.
+/// Runs all checks. `healed_ms`: when the last fault was healed.
 pub(crate) fn all(observed: &Observed, healed_ms: u64) -> Checked {
     let mut checked = Checked::default();
     let is_complete = observed.why_incomplete().is_none();
@@ -56,7 +56,9 @@ pub(crate) fn all(observed: &Observed, healed_ms: u64) -> Checked {
         match observed.required_outputs().find(|output| !record.is_in(*output)) {
             None => checked.delivered += 1,
             Some(_) if !is_complete || observed.is_dead_letter(record) => {}
-            Some(output) => checked.anomalies.push(missing(observed, record, output, &successors)),
+            Some(output) => {
+                checked.anomalies.push(lost_or_stuck(observed, record, output, &successors))
+            }
         }
     }
     for output in observed.required_outputs() {
@@ -80,6 +82,12 @@ pub(crate) fn all(observed: &Observed, healed_ms: u64) -> Checked {
 /// For each output and key: the records in that output, each with the time of its arrival.
 struct Successors(BTreeMap<(usize, u32), BTreeMap<u32, Option<u64>>>);
 
+#[derive(Clone, Copy)]
+struct Successor {
+    /// `None`: only the final reads found it.
+    arrival_ms: Option<u64>,
+}
+
 impl Successors {
     fn new(observed: &Observed) -> Successors {
         let mut all = BTreeMap::<_, BTreeMap<_, _>>::new();
@@ -92,40 +100,49 @@ impl Successors {
         Successors(all)
     }
 
-    /// The arrival of the next record of the same key. The outer `None`: there is none.
-    fn arrival_ms(&self, record: &Record, output: usize) -> Option<Option<u64>> {
+    /// The next record of the same key that is in this output.
+    fn after(&self, record: &Record, output: usize) -> Option<Successor> {
         let arrivals = self.0.get(&(output, record.key))?;
-        arrivals.range(record.number..).next().map(|(_, at_ms)| *at_ms)
+        let (_, arrival_ms) = arrivals.range(record.number..).next()?;
+        Some(Successor { arrival_ms: *arrival_ms })
     }
 }
 
-fn missing(observed: &Observed, record: &Record, output: usize, later: &Successors) -> Anomaly {
-    let successor = later.arrival_ms(record, output);
-    let anomaly = |kind| Anomaly::new(kind, output, record, successor.flatten());
+/// The anomaly of a record that is missing in this output. It is stuck if it never arrived and the
+/// program has not moved past it, and otherwise lost.
+fn lost_or_stuck(
+    observed: &Observed,
+    record: &Record,
+    output: usize,
+    later: &Successors,
+) -> Anomaly {
+    let successor = later.after(record, output);
+    let at_ms = successor.and_then(|successor| successor.arrival_ms);
+    let anomaly = |kind| Anomaly::new(kind, output, record, at_ms);
     let lost = |cause| Anomaly { cause: Some(cause), ..anomaly(Kind::Lost) };
     if observed.setup.is_input_topic && record.in_input.is_empty() {
         return lost(Cause::InputLost);
     }
-    let was_there = record.arrivals_ms(output).next().is_some();
-    let is_passed = is_committed(observed, record).unwrap_or(successor.is_some());
-    if !was_there && !is_passed {
+    let had_arrived = record.arrivals_ms(output).next().is_some();
+    let has_moved_past = is_committed(observed, record).unwrap_or(successor.is_some());
+    if !had_arrived && !has_moved_past {
         return anomaly(Kind::Stuck);
     }
     let attempts = || record.writes.iter().filter(|attempt| attempt.output == output);
     let acknowledged = attempts().rfind(|attempt| attempt.write.response == Response::Acknowledged);
     let decisive = acknowledged.or_else(|| attempts().next_back());
     let cause = match (observed.setup.outputs[output].kind, decisive) {
-        (OutputKind::Sink, _) if was_there => Cause::RemovedFromSink,
+        (OutputKind::Sink, _) if had_arrived => Cause::RemovedFromSink,
         (OutputKind::Sink, _) => Cause::NotInSink,
         // Only what all in-sync replicas have is visible, whatever the producer has asked for.
-        _ if was_there => Cause::LostAfterAcknowledgement { acks: Acks::All },
+        _ if had_arrived => Cause::LostAfterAcknowledgement { acks: Acks::All },
         (_, Some(attempt)) => cause_of(attempt, observed),
         (_, None) => Cause::NotSent,
     };
     let acknowledged_ms = acknowledged.map(|attempt| attempt.at_ms);
-    let is_committed_early = !was_there
+    let is_committed_early = !had_arrived
         && first_commit_ms(observed, record)
-            .is_some_and(|commit_ms| acknowledged_ms.is_none_or(|at_ms| commit_ms < at_ms));
+            .is_some_and(|commit_ms| acknowledged_ms.is_none_or(|ack_ms| commit_ms < ack_ms));
     Anomaly { is_committed_early, ..lost(cause) }
 }
 
@@ -178,9 +195,10 @@ fn duplicates(observed: &Observed) -> Vec<Anomaly> {
     for output in 0..observed.setup.outputs.len() {
         let regular_copies = observed.regular_copies(output);
         let is_of_dead_letters = observed.dead_letter_output() == Some(output);
-        // Those that need not arrive must not be repeated either.
+        // Records that are not due must not be repeated either.
         for record in observed.records() {
             let mut allowed = regular_copies * record.in_input.len().max(1);
+            // A dead letter that is also in all required outputs is a duplicate.
             if is_of_dead_letters && observed.required_outputs().all(|other| record.is_in(other)) {
                 allowed -= 1;
             }
@@ -193,7 +211,8 @@ fn duplicates(observed: &Observed) -> Vec<Anomaly> {
     anomalies
 }
 
-/// Finds the outputs in which an id does not stand for exactly one record.
+/// Notes in `checked` if an id in this output does not stand for exactly one record, so that a loss
+/// or a duplicate may be hidden.
 fn check_copies(observed: &Observed, output: usize, checked: &mut Checked) {
     let (name, regular) = (&observed.setup.outputs[output].name, observed.regular_copies(output));
     let is_partial = |record: &&Record| {
@@ -214,8 +233,9 @@ fn check_copies(observed: &Observed, output: usize, checked: &mut Checked) {
     }
 }
 
-/// A restarted program repeats records, so only the first copy of each counts. A record without an
-/// acknowledgement may have reached the input at any later time.
+/// Checks the order of each key's records in this output. A restarted program repeats records, so
+/// only the first copy of each counts. A record without an acknowledgement may have reached the
+/// input at any later time, so it is left out.
 fn check_order(observed: &Observed, output: usize, checked: &mut Checked) {
     let mut by_key = BTreeMap::<u32, Vec<(Position, &Record)>>::new();
     for record in observed.due().filter(|record| record.is_acknowledged) {
@@ -232,7 +252,9 @@ fn check_order(observed: &Observed, output: usize, checked: &mut Checked) {
                  order"
             ));
         }
-        for neighbours in records.chunk_by(|first, next| first.0.partition == next.0.partition) {
+        for neighbours in
+            records.chunk_by(|(first, _), (next, _)| first.partition == next.partition)
+        {
             checked.ordered_pairs += neighbours.len() as u64 - 1;
             let mut highest = 0;
             for (_, record) in neighbours {
@@ -246,6 +268,7 @@ fn check_order(observed: &Observed, output: usize, checked: &mut Checked) {
     }
 }
 
+/// The anomaly that no record of some key has arrived since the last fault.
 fn idle_key(observed: &Observed) -> Anomaly {
     Anomaly {
         kind: Kind::Stuck,

@@ -14,7 +14,8 @@ fn episode_at(episodes: &[Episode], at_ms: u64) -> Option<usize> {
     episodes.iter().rposition(|episode| episode.from_ms <= at_ms)
 }
 
-/// The worst first.
+/// Makes one finding of the anomalies with the same kind, cause, output and episode. The worst
+/// finding comes first.
 pub(crate) fn grouped(
     anomalies: &[Anomaly],
     observed: &Observed,
@@ -54,7 +55,8 @@ pub(crate) fn grouped(
     findings
 }
 
-/// `None`: the anomaly breaks the program's promise.
+/// The verdict and the reason, if the anomaly need not break the program's promise. `None`: it
+/// breaks it.
 fn excuse(
     kind: Kind,
     cause: Option<&Cause>,
@@ -83,6 +85,7 @@ fn excuse(
     }
 }
 
+/// Sums up what the program did from the beginning of each episode to that of the next.
 pub(crate) fn by_fault(
     findings: &[Finding],
     observed: &Observed,
@@ -96,14 +99,14 @@ pub(crate) fn by_fault(
         };
         let resume_ms = |healed_ms| Some(observed.resumed_ms(healed_ms)? - healed_ms);
         let accepted = || observed.due().filter(|record| is_during(record.sent_ms));
-        let is_early = |record: &&Record| {
-            record.is_acknowledged
-                && (episode.healed_ms.is_none() || record.outcome_ms < episode.healed_ms)
+        let is_accepted_before_healing = |record: &&Record| {
+            let is_earlier = |healed_ms: u64| record.outcome_ms.is_some_and(|ms| ms < healed_ms);
+            record.is_acknowledged && episode.healed_ms.is_none_or(is_earlier)
         };
         FaultResult {
             episode: episode.clone(),
             accepted: accepted().count() as u64,
-            accepted_before_healing: accepted().filter(is_early).count() as u64,
+            accepted_before_healing: accepted().filter(is_accepted_before_healing).count() as u64,
             lost: count(Kind::Lost),
             duplicates: count(Kind::Duplicate),
             reordered: count(Kind::Reordered),

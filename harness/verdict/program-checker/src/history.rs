@@ -84,7 +84,8 @@ pub enum Event {
         output: Option<usize>,
         records: Vec<FoundCopy>,
     },
-    /// The final read has covered it from its first record to its end.
+    /// The final read has covered an output from its first record to its end. `None`: the input
+    /// topic.
     ReadToEnd {
         output: Option<usize>,
     },
@@ -187,7 +188,7 @@ pub struct Write {
     pub response: Response,
 }
 
-/// As the program received it.
+/// The response to a Produce request, as the program received it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Response {

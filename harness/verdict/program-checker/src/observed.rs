@@ -25,17 +25,18 @@ pub struct Observed {
     /// By output: the latest error of a read, and the first record without an id.
     pub output_errors: BTreeMap<usize, String>,
     pub unidentified: BTreeMap<usize, String>,
-    /// By number.
+    /// The records by their number.
     pub(crate) records: BTreeMap<u32, Record>,
-    /// By key, in the order of time.
+    /// By key: the deliveries of its records, in the order of time.
     deliveries: BTreeMap<u32, Vec<Delivered>>,
     /// By key: the records that have not arrived, and precede no record that has.
     waiting: BTreeMap<u32, BTreeSet<u32>>,
-    /// The other records that have not arrived, each with the arrival of a later one of its key.
+    /// The records that have not arrived although a later one of their key has: by number, the time
+    /// of that arrival.
     gaps: BTreeMap<u32, u64>,
-    /// By partition of the input topic, in the order of time.
+    /// By partition of the input topic: the program's commits, in the order of time.
     pub(crate) commits: BTreeMap<u32, Vec<Commit>>,
-    /// By group and partition.
+    /// The committed offsets in the input topic at the end, by group and partition.
     pub(crate) final_offsets: BTreeMap<String, BTreeMap<u32, i64>>,
     /// By output: the values of [`FoundCopy::times`].
     pub(crate) times_of_ids: BTreeMap<usize, BTreeSet<u32>>,
@@ -43,6 +44,7 @@ pub struct Observed {
     load_began_ms: Option<u64>,
     pub(crate) load_ended_ms: Option<u64>,
     pub(crate) is_drained: bool,
+    /// The outputs that the final reads covered completely. `None` stands for the input topic.
     read_to_end: BTreeSet<Option<usize>>,
 }
 
@@ -54,7 +56,7 @@ pub struct Exit {
     pub status: String,
 }
 
-/// One record of the input. Its pairs have the number of an output first.
+/// One record of the input.
 #[derive(Debug, Default)]
 pub struct Record {
     pub number: u32,
@@ -66,11 +68,12 @@ pub struct Record {
     pub outcome_ms: Option<u64>,
     /// When it had appeared in all required outputs, or as a dead letter, while the program ran.
     pub delivered_ms: Option<u64>,
-    /// When a copy appeared while the program ran.
+    /// The output and the time of each copy that appeared while the program ran.
     pub(crate) arrivals: Vec<(usize, u64)>,
     pub(crate) writes: Vec<Attempt>,
-    /// By the final reads.
+    /// The output and the position of each copy that the final reads found.
     pub(crate) copies: Vec<(usize, Position)>,
+    /// Where the final reads found it in the input topic.
     pub(crate) in_input: Vec<Position>,
 }
 
@@ -103,7 +106,8 @@ impl Record {
         self.arrivals.iter().filter(move |(number, _)| *number == output).map(|(_, at_ms)| *at_ms)
     }
 
-    /// An input topic may have a record whose acknowledgement highwater did not get.
+    /// Whether the program must deliver it: it is no probe, and the input has accepted it. An input
+    /// topic may have a record whose acknowledgement highwater did not get.
     fn is_due(&self) -> bool {
         self.phase != Phase::Probing && (self.is_acknowledged || !self.in_input.is_empty())
     }
@@ -130,7 +134,8 @@ impl Record {
 }
 
 impl Observed {
-    /// Ignores what an event says about a record that was never sent.
+    /// Adds the next entry of the history. It ignores what an event says about a record that was
+    /// never sent.
     pub fn add(&mut self, Entry { at_ms, event }: Entry) {
         match event {
             Event::Setup(setup) => self.setup = setup,
@@ -220,6 +225,7 @@ impl Observed {
             let delivered = Delivered { at_ms, sent_ms: record.sent_ms, is_dead_letter };
             self.deliveries.entry(record.key).or_default().push(delivered);
             let waiting = self.waiting.entry(record.key).or_default();
+            // The earlier records of the key that still wait have now been passed over.
             self.gaps.extend(waiting.extract_if(..=number, |_| true).map(|passed| (passed, at_ms)));
             self.gaps.remove(&number);
             self.change(number, |record| record.delivered_ms = Some(at_ms));
@@ -278,8 +284,8 @@ impl Observed {
         Some(latest_ms)
     }
 
-    /// Whether the program has delivered none of the records from before `since_ms` for its
-    /// patience. Later records are no progress: they may overtake those of a stuck partition.
+    /// Whether [`Setup::patience_ms`] has passed without the delivery of a record from before
+    /// `since_ms`. Later records are no progress: they may overtake those of a stuck partition.
     pub fn is_idle(&self, since_ms: u64, now_ms: u64) -> bool {
         let latest = self.deliveries.values().filter_map(|deliveries| {
             let recent = deliveries.partition_point(|delivered| delivered.at_ms <= since_ms);
@@ -314,10 +320,12 @@ impl Observed {
     /// A program may write several records for one.
     pub(crate) fn regular_copies(&self, output: usize) -> usize {
         let baseline = Vec::from_iter(self.due().filter(|record| record.phase == Phase::Baseline));
-        let is_early = |at_ms: &u64| Some(*at_ms) <= self.load_began_ms;
-        // Only the first copy of the later ones is certain to have arrived.
+        let is_before_load = |at_ms: &u64| self.load_began_ms.is_some_and(|ms| *at_ms <= ms);
+        // Only the first half counts: of later records, only the first copy is certain to have
+        // arrived.
         let earlier = baseline[..baseline.len() / 2].iter();
-        let copies = earlier.map(|record| record.arrivals_ms(output).filter(is_early).count());
+        let copies =
+            earlier.map(|record| record.arrivals_ms(output).filter(is_before_load).count());
         copies.min().unwrap_or(1).max(1)
     }
 

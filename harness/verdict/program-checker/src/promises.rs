@@ -1,7 +1,8 @@
 //! The promises of a program, and the verdict on each.
 //!
-//! The first that applies: broken by a finding; unknown if a part was not observed; the verdict of
-//! the worst finding; held. What the user's statement does not promise is left out.
+//! A promise is broken if a finding breaks it, and otherwise unknown if a part of the run was not
+//! observed. Else it has the verdict of its worst finding, or holds if it has none. What the user
+//! has not stated as a promise of the program is left out.
 
 use crate::checks::Checked;
 use crate::observed::Observed;
@@ -28,16 +29,16 @@ fn promise(kind: Kind, observed: &Observed, checked: &Checked, findings: &[Findi
     let worst_verdict = worst.map(|finding| finding.verdict);
     let equally_bad = own.iter().filter(|finding| Some(finding.verdict) == worst_verdict);
     let count = equally_bad.map(|finding| finding.count).sum();
-    let (verdict, because) = match (worst, doubt(kind, observed, checked)) {
+    let (verdict, because) = match (worst, why_unknown(kind, observed, checked)) {
         (Some(worst), _) if worst.verdict == VerdictKind::Broken => {
-            (worst.verdict, found(kind, count, observed))
+            (worst.verdict, describe_findings(kind, count, observed))
         }
         (_, Some(why)) => (VerdictKind::Unknown, why),
         (Some(worst), None) => {
             let excuse = worst.excuse.as_deref().unwrap_or_default();
-            (worst.verdict, format!("{}, but {excuse}", found(kind, count, observed)))
+            (worst.verdict, format!("{}, but {excuse}", describe_findings(kind, count, observed)))
         }
-        (None, None) => (VerdictKind::Held, held(kind, observed, checked)),
+        (None, None) => (VerdictKind::Held, why_held(kind, observed, checked)),
     };
     Promise {
         name: kind.promise().into(),
@@ -49,7 +50,7 @@ fn promise(kind: Kind, observed: &Observed, checked: &Checked, findings: &[Findi
     }
 }
 
-fn doubt(kind: Kind, observed: &Observed, checked: &Checked) -> Option<String> {
+fn why_unknown(kind: Kind, observed: &Observed, checked: &Checked) -> Option<String> {
     if let Some(why) = observed.why_incomplete() {
         return Some(why);
     }
@@ -76,7 +77,7 @@ fn promised(kind: Kind) -> &'static str {
     }
 }
 
-fn found(kind: Kind, count: u64, observed: &Observed) -> String {
+fn describe_findings(kind: Kind, count: u64, observed: &Observed) -> String {
     let records = counted(count, "record is", "records are");
     let patience_s = observed.setup.patience_ms / 1000;
     match kind {
@@ -90,7 +91,7 @@ fn found(kind: Kind, count: u64, observed: &Observed) -> String {
     }
 }
 
-fn held(kind: Kind, observed: &Observed, checked: &Checked) -> String {
+fn why_held(kind: Kind, observed: &Observed, checked: &Checked) -> String {
     let records = |count| counted(count, "record", "records");
     match kind {
         Kind::Lost => format!("no loss in {}", records(observed.due().count() as u64)),

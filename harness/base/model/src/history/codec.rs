@@ -60,6 +60,10 @@ mod seen {
     pub(super) const CORRUPTED: u64 = 1;
     pub(super) const MISPLACED: u64 = 2;
     pub(super) const FOREIGN: u64 = 3;
+    pub(super) const BITS: u32 = 2;
+    pub(super) const MASK: u64 = 0x03;
+    /// Replaces an offset delta of this size or more, which then follows as a number of its own.
+    pub(super) const LARGE_DELTA: u64 = (1 << 61) - 1;
 }
 
 /// The previous values within a block, for delta encoding. Reset at each block, so that a block can
@@ -108,7 +112,7 @@ fn delta(now: u64, before: u64) -> i64 {
     now.wrapping_sub(before) as i64
 }
 
-fn apply(before: u64, delta: i64) -> u64 {
+fn add_delta(before: u64, delta: i64) -> u64 {
     before.wrapping_add(delta as u64)
 }
 

@@ -7,9 +7,10 @@
 //! one operation at a time: concurrent sends of a session get separate processes. Settings and
 //! phases are omitted.
 //!
-//! The polls of a transaction belong to its producer's process, all others to the reader's. If a
-//! poll of a process need not follow the one before it, the operation has a rebalance log with its
-//! key: the reader moved, or polled for the other process in between.
+//! The polls of a transaction belong to its producer's process, all others to the reader's. A poll
+//! normally continues where the previous poll of its process ended. After a *move* it need not: the
+//! reader changed its position, or polled for the other process in between. The operation then has
+//! a rebalance log with the key, which is Jepsen's term for a log.
 
 use super::{Ending, Event, LogRef, Outcome, ReaderEvent, RecordId, Seen, Session, Time, TopicRef};
 use crate::operation::{
@@ -22,6 +23,8 @@ use std::collections::BTreeSet;
 const KEYS_PER_TOPIC: i64 = 1 << 31;
 /// Values of one producer session.
 const VALUES_PER_SESSION: i64 = 1 << 36;
+/// So many sessions have distinct values within an `i64`.
+const SESSIONS_MAX: i64 = 1 << 27;
 /// Distance between the processes of a session's concurrent sends.
 const PROCESS_STRIDE: i64 = 1 << 32;
 
@@ -42,7 +45,7 @@ pub fn log_of(key: Atom) -> Option<LogRef> {
 /// The value of a record, unique within a history.
 pub fn value_of(id: RecordId) -> Atom {
     let sequence = i64::try_from(id.sequence % VALUES_PER_SESSION as u64).unwrap_or(0);
-    let number = (i64::from(id.session.0) % (1 << 27)) * VALUES_PER_SESSION + sequence;
+    let number = (i64::from(id.session.0) % SESSIONS_MAX) * VALUES_PER_SESSION + sequence;
     Atom::number(number).expect("a value is never negative")
 }
 
@@ -125,6 +128,13 @@ struct PlainSend {
     key: Atom,
 }
 
+/// Which of a reader's two processes a poll belongs to.
+#[derive(Clone, Copy)]
+enum PollProcess {
+    Reader,
+    Transaction,
+}
+
 /// By reader: the keys whose next poll need not follow the one before it in the same process.
 #[derive(Default)]
 struct Moves {
@@ -133,8 +143,11 @@ struct Moves {
 }
 
 impl Moves {
-    fn by_reader(&mut self, in_transaction: bool) -> &mut FxHashMap<u32, BTreeSet<Atom>> {
-        if in_transaction { &mut self.in_transactions } else { &mut self.outside_transactions }
+    fn by_reader(&mut self, process: PollProcess) -> &mut FxHashMap<u32, BTreeSet<Atom>> {
+        match process {
+            PollProcess::Reader => &mut self.outside_transactions,
+            PollProcess::Transaction => &mut self.in_transactions,
+        }
     }
 }
 
@@ -159,18 +172,21 @@ impl Lanes {
 /// Converts events to operations.
 #[derive(Default)]
 pub struct OperationConverter {
+    /// The open transactions, by the session of their producer.
     transactions: FxHashMap<u32, OpenTransaction>,
     /// By reader: the session in whose transaction it polls.
     readers: FxHashMap<u32, u32>,
-    /// Members of share groups. A poll of an operation continues the one before it, and theirs do
-    /// not.
+    /// Members of share groups. Their polls are left out, because they do not continue where the
+    /// previous one ended.
     share_members: BTreeSet<Session>,
     plain: FxHashMap<RecordId, PlainSend>,
     /// `None`: operations do not say how readers moved between them.
     moves: Option<Moves>,
     /// By session.
     lanes: FxHashMap<u32, Lanes>,
+    /// The `:index` of the next operation.
     index: u64,
+    /// The time of the last event.
     last_ns: i64,
     /// The previous operation, whose memory the next one reuses.
     spare: Operation,
@@ -192,27 +208,29 @@ impl OperationConverter {
         self.readers.contains_key(&reader.0)
     }
 
-    /// Takes the next event, and calls `give` with each operation that it invokes or completes.
-    pub fn feed(&mut self, time: &Time, event: &Event, mut give: impl FnMut(&Operation)) {
+    /// Takes the next event, and calls `each` with each operation that it invokes or completes.
+    pub fn feed(&mut self, time: &Time, event: &Event, mut each: impl FnMut(&Operation)) {
         self.last_ns = i64::try_from(time.mono_ns).unwrap_or(i64::MAX);
         match event {
-            Event::Send { id, log, .. } => self.send(*id, key_of(*log), &mut give),
+            Event::Send { id, log, .. } => self.invoke_send(*id, key_of(*log), &mut each),
             Event::Sent { id, outcome, error } => {
-                self.sent(*id, *outcome, error.as_deref(), &mut give);
+                self.complete_send(*id, *outcome, error.as_deref(), &mut each);
             }
             Event::ShareSubscribed { reader, .. } => {
                 self.share_members.insert(*reader);
             }
             Event::Polled { reader, .. } if self.share_members.contains(reader) => {}
             Event::Polled { reader, log, records, .. } => {
-                self.polled(*reader, key_of(*log), records, &mut give);
+                self.add_poll(*reader, key_of(*log), records, &mut each);
             }
-            Event::Reader { reader, what, .. } => self.moved(*reader, what, &mut give),
+            Event::Reader { reader, what, .. } => {
+                self.add_position_change(*reader, what, &mut each)
+            }
             Event::TransactionBegan { session, reader, .. } => {
-                self.began(*session, *reader, &mut give);
+                self.begin_transaction(*session, *reader, &mut each);
             }
             Event::TransactionEnded { session, ending, error, .. } => {
-                self.ended(*session, *ending, error.as_deref(), &mut give);
+                self.end_transaction(*session, *ending, error.as_deref(), &mut each);
             }
             _ => {}
         }
@@ -220,24 +238,25 @@ impl OperationConverter {
 
     /// Call it after the last event: completes open transactions as indeterminate, with what they
     /// had done.
-    pub fn finish(&mut self, mut give: impl FnMut(&Operation)) {
+    pub fn finish(&mut self, mut each: impl FnMut(&Operation)) {
         let mut open: Vec<u32> = self.transactions.keys().copied().collect();
         open.sort_unstable();
         for session in open {
-            self.ended(Session(session), Ending::Info, None, &mut give);
+            self.end_transaction(Session(session), Ending::Info, None, &mut each);
         }
     }
 
-    fn give(&mut self, mut operation: Operation, give: &mut impl FnMut(&Operation)) -> Operation {
+    /// Numbers an operation and passes it to `each`. Returns it, so that its memory can be reused.
+    fn emit(&mut self, mut operation: Operation, each: &mut impl FnMut(&Operation)) -> Operation {
         operation.index = Some(self.index);
         operation.time_ns = Some(self.last_ns);
         self.index += 1;
-        give(&operation);
+        each(&operation);
         operation
     }
 
     /// Creates an operation of a process, reusing the memory of the previous one.
-    fn make(&mut self, process: i64, stage: Stage, function: Function) -> Operation {
+    fn new_operation(&mut self, process: i64, stage: Stage, function: Function) -> Operation {
         let mut operation = std::mem::take(&mut self.spare);
         operation.clear();
         operation.process = Atom::number(process);
@@ -247,18 +266,18 @@ impl OperationConverter {
         operation
     }
 
-    fn began(
+    fn begin_transaction(
         &mut self,
         session: Session,
         reader: Option<Session>,
-        give: &mut impl FnMut(&Operation),
+        each: &mut impl FnMut(&Operation),
     ) {
         if self.transactions.contains_key(&session.0) {
-            self.ended(session, Ending::Info, None, give);
+            self.end_transaction(session, Ending::Info, None, each);
         }
         let process = i64::from(session.0);
-        let invoked = self.make(process, Stage::Invoke, Function::Txn);
-        self.spare = self.give(invoked, give);
+        let invoked = self.new_operation(process, Stage::Invoke, Function::Txn);
+        self.spare = self.emit(invoked, each);
         let operation = Operation {
             process: Atom::number(process),
             function: Some(Function::Txn),
@@ -270,12 +289,12 @@ impl OperationConverter {
         self.transactions.insert(session.0, open);
     }
 
-    fn ended(
+    fn end_transaction(
         &mut self,
         session: Session,
         ending: Ending,
         error: Option<&str>,
-        give: &mut impl FnMut(&Operation),
+        each: &mut impl FnMut(&Operation),
     ) {
         let Some(mut open) = self.transactions.remove(&session.0) else { return };
         if let Some(reader) = open.reader {
@@ -283,7 +302,7 @@ impl OperationConverter {
             // Only the polls of committed transactions count for the position of a process.
             if ending != Ending::Committed {
                 let polled = open.operation.batches.iter().map(|batch| batch.key);
-                self.add_moves(reader, true, polled);
+                self.add_moves(reader, PollProcess::Transaction, polled);
             }
         }
         open.operation.stage = Some(match ending {
@@ -291,11 +310,11 @@ impl OperationConverter {
             Ending::Aborted => Stage::Fail,
             Ending::Info => Stage::Info,
         });
-        open.operation.error = error.map(text);
-        self.give(open.operation, give);
+        open.operation.error = error.map(edn_string);
+        self.emit(open.operation, each);
     }
 
-    fn send(&mut self, id: RecordId, key: Atom, give: &mut impl FnMut(&Operation)) {
+    fn invoke_send(&mut self, id: RecordId, key: Atom, each: &mut impl FnMut(&Operation)) {
         let send = MicroOperation::Send { key, value: value_of(id), offset: SendOffset::Absent };
         if let Some(open) = self.transactions.get_mut(&id.session.0) {
             open.sends.insert(id.sequence, open.operation.micro_operations.len());
@@ -304,28 +323,29 @@ impl OperationConverter {
         }
         let lane = self.lanes.entry(id.session.0).or_default().take();
         self.plain.insert(id, PlainSend { lane, key });
-        let mut invoked = self.make(process_of(id.session, lane), Stage::Invoke, Function::Send);
+        let mut invoked =
+            self.new_operation(process_of(id.session, lane), Stage::Invoke, Function::Send);
         invoked.micro_operations.push(send);
-        self.spare = self.give(invoked, give);
+        self.spare = self.emit(invoked, each);
     }
 
-    fn sent(
+    fn complete_send(
         &mut self,
         id: RecordId,
         outcome: Outcome,
         error: Option<&str>,
-        give: &mut impl FnMut(&Operation),
+        each: &mut impl FnMut(&Operation),
     ) {
-        let known = match outcome {
+        let sent_offset = match outcome {
             Outcome::Ok { offset: Some(offset) } => SendOffset::Known(offset),
             Outcome::Ok { offset: None } => SendOffset::Unknown,
             Outcome::Fail | Outcome::Info | Outcome::Unacknowledged => SendOffset::Absent,
         };
         if let Some(open) = self.transactions.get_mut(&id.session.0) {
-            let at = open.sends.get(&id.sequence);
-            let slot = at.and_then(|at| open.operation.micro_operations.get_mut(*at));
-            if let Some(MicroOperation::Send { offset, .. }) = slot {
-                *offset = known;
+            let index = open.sends.get(&id.sequence);
+            let send = index.and_then(|index| open.operation.micro_operations.get_mut(*index));
+            if let Some(MicroOperation::Send { offset, .. }) = send {
+                *offset = sent_offset;
             }
             return;
         }
@@ -336,26 +356,26 @@ impl OperationConverter {
             // With acks=0 the outcome is not known either.
             Outcome::Info | Outcome::Unacknowledged => Stage::Info,
         };
-        let mut done = self.make(process_of(id.session, lane), stage, Function::Send);
+        let mut done = self.new_operation(process_of(id.session, lane), stage, Function::Send);
         done.micro_operations.push(MicroOperation::Send {
             key,
             value: value_of(id),
-            offset: known,
+            offset: sent_offset,
         });
-        done.error = error.map(text);
-        self.spare = self.give(done, give);
+        done.error = error.map(edn_string);
+        self.spare = self.emit(done, each);
         // Jepsen never reuses a process after an indeterminate operation.
         if stage != Stage::Info {
             self.lanes.entry(id.session.0).or_default().free.push(lane);
         }
     }
 
-    fn polled(
+    fn add_poll(
         &mut self,
         reader: Session,
         key: Atom,
         records: &[(i64, Seen)],
-        give: &mut impl FnMut(&Operation),
+        each: &mut impl FnMut(&Operation),
     ) {
         let seen = records.iter().filter_map(|(offset, what)| match what {
             Seen::Record(id) | Seen::Corrupted(id) | Seen::Misplaced { id, .. } => {
@@ -364,43 +384,53 @@ impl OperationConverter {
             Seen::Foreign => None,
         });
         let owner = self.readers.get(&reader.0).copied();
-        let moved = self.take_moves(reader, owner.is_some());
-        self.add_moves(reader, owner.is_none(), [key]);
+        let (polling, other) = match owner {
+            Some(_) => (PollProcess::Transaction, PollProcess::Reader),
+            None => (PollProcess::Reader, PollProcess::Transaction),
+        };
+        let moved = self.take_moves(reader, polling);
+        // The other process does not get these records, so its next poll skips them.
+        self.add_moves(reader, other, [key]);
         if let Some(open) = owner.and_then(|session| self.transactions.get_mut(&session)) {
             push_moves(&mut open.operation, moved);
             push_poll(&mut open.operation, key, seen);
             return;
         }
         let process = i64::from(reader.0);
-        let mut invoked = self.make(process, Stage::Invoke, Function::Poll);
+        let mut invoked = self.new_operation(process, Stage::Invoke, Function::Poll);
         invoked.micro_operations.push(MicroOperation::PollPending);
-        self.spare = self.give(invoked, give);
-        let mut done = self.make(process, Stage::Ok, Function::Poll);
+        self.spare = self.emit(invoked, each);
+        let mut done = self.new_operation(process, Stage::Ok, Function::Poll);
         push_moves(&mut done, moved);
         push_poll(&mut done, key, seen);
-        self.spare = self.give(done, give);
+        self.spare = self.emit(done, each);
     }
 
     fn add_moves(
         &mut self,
         reader: Session,
-        in_transaction: bool,
+        process: PollProcess,
         keys: impl IntoIterator<Item = Atom>,
     ) {
         if let Some(moves) = &mut self.moves {
-            moves.by_reader(in_transaction).entry(reader.0).or_default().extend(keys);
+            moves.by_reader(process).entry(reader.0).or_default().extend(keys);
         }
     }
 
-    fn take_moves(&mut self, reader: Session, in_transaction: bool) -> BTreeSet<Atom> {
+    fn take_moves(&mut self, reader: Session, process: PollProcess) -> BTreeSet<Atom> {
         let Some(moves) = &mut self.moves else { return BTreeSet::new() };
-        moves.by_reader(in_transaction).remove(&reader.0).unwrap_or_default()
+        moves.by_reader(process).remove(&reader.0).unwrap_or_default()
     }
 
-    /// A change of a reader's position: within a transaction an entry of its rebalance log,
-    /// otherwise an assign operation.
-    fn moved(&mut self, reader: Session, what: &ReaderEvent, give: &mut impl FnMut(&Operation)) {
-        let (word, keys): (&str, Vec<Atom>) = match what {
+    /// Converts a change of a reader's position. Within a transaction it becomes an entry of the
+    /// rebalance log. Outside of one it is a move, and an assignment also becomes an operation.
+    fn add_position_change(
+        &mut self,
+        reader: Session,
+        what: &ReaderEvent,
+        each: &mut impl FnMut(&Operation),
+    ) {
+        let (kind, keys): (&str, Vec<Atom>) = match what {
             ReaderEvent::Assigned { logs } => {
                 (":assigned", logs.iter().map(|(log, _)| key_of(*log)).collect())
             }
@@ -415,27 +445,27 @@ impl OperationConverter {
         let owner = self.readers.get(&reader.0).copied();
         if let Some(open) = owner.and_then(|session| self.transactions.get_mut(&session)) {
             let entry =
-                Rebalance { kind: Some(word.to_owned()), keys: keys.clone(), rest: Vec::new() };
+                Rebalance { kind: Some(kind.to_owned()), keys: keys.clone(), rest: Vec::new() };
             open.operation.rebalance_log.get_or_insert_default().push(entry);
-            return self.add_moves(reader, false, keys);
+            return self.add_moves(reader, PollProcess::Reader, keys);
         }
         let from_start = match what {
             ReaderEvent::Assigned { logs } => logs.iter().all(|(_, from)| from.is_none()),
             _ => false,
         };
-        self.add_moves(reader, true, keys.iter().copied());
+        self.add_moves(reader, PollProcess::Transaction, keys.iter().copied());
         if !from_start {
-            self.add_moves(reader, false, keys.iter().copied());
+            self.add_moves(reader, PollProcess::Reader, keys.iter().copied());
         }
         if !matches!(what, ReaderEvent::Assigned { .. }) {
             return;
         }
         for stage in [Stage::Invoke, Stage::Ok] {
-            let mut assigned = self.make(i64::from(reader.0), stage, Function::Assign);
+            let mut assigned = self.new_operation(i64::from(reader.0), stage, Function::Assign);
             assigned.shape = Shape::Keys;
             assigned.keys.extend(&keys);
             assigned.seek_to_beginning = from_start.then_some(true);
-            self.spare = self.give(assigned, give);
+            self.spare = self.emit(assigned, each);
         }
     }
 }
@@ -462,8 +492,8 @@ fn push_poll(operation: &mut Operation, key: Atom, seen: impl Iterator<Item = Po
 }
 
 /// A string as EDN.
-fn text(error: &str) -> String {
-    serde_json::to_string(error).expect("a text is written to memory")
+fn edn_string(text: &str) -> String {
+    serde_json::to_string(text).expect("a text is written to memory")
 }
 
 #[cfg(test)]

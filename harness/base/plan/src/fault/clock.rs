@@ -33,6 +33,7 @@ impl ClockFault {
     pub fn extra_confirm_ms(self) -> u64 {
         match self {
             ClockFault::Jump { .. } => 0,
+            // The time until the clock is off by `DETECTABLE_MS`.
             ClockFault::Drift { rate } => {
                 DETECTABLE_MS * 1_000_000 / u64::from(rate.ppm.unsigned_abs().max(1))
             }

@@ -6,6 +6,7 @@ use super::text::Text;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::ops::Range;
 
 /// The operations on files that a fault affects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -41,14 +42,17 @@ pub fn log_dir(number: u32) -> String {
 /// covers that field (KIP-98), so no broker and no client can detect a change of it. `length_at`
 /// reads the big-endian number at an offset: a batch's length.
 pub fn is_in_leader_epoch(at: u64, length_at: impl Fn(u64) -> Option<i32>) -> bool {
-    let mut batch = 0;
+    // Positions within a batch. Its length counts the bytes after the length field.
+    const LENGTH: Range<u64> = 8..12;
+    const LEADER_EPOCH: Range<u64> = 12..16;
+    let mut batch_start = 0;
     loop {
-        let Some(length) = length_at(batch + 8) else { return false };
-        let next = batch + 12 + u64::try_from(length).unwrap_or(0);
-        if next > at {
-            return (12..16).contains(&(at - batch));
+        let Some(length) = length_at(batch_start + LENGTH.start) else { return false };
+        let batch_end = batch_start + LENGTH.end + u64::try_from(length).unwrap_or(0);
+        if batch_end > at {
+            return LEADER_EPOCH.contains(&(at - batch_start));
         }
-        batch = next;
+        batch_start = batch_end;
     }
 }
 

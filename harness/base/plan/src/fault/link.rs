@@ -33,7 +33,7 @@ impl Distribution {
     }
 }
 
-/// A fault on links.
+/// A fault on links. The catalogue describes each, and docs/reference/faults.md its parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Link {
     Delay {
@@ -45,7 +45,7 @@ pub enum Link {
     Rate {
         bytes_per_second: Bytes,
     },
-    /// Once at the injection, or periodically.
+    /// Connections are reset at the injection, and then with the period `again`, if there is one.
     Reset {
         again: Option<Millis>,
     },
@@ -57,6 +57,7 @@ pub enum Link {
     LimitBytes {
         bytes: Bytes,
     },
+    /// `percent` of the TCP segments are lost, and each loss stops the data for `stop`.
     Loss {
         percent: u8,
         stop: Millis,

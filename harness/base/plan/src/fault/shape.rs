@@ -70,12 +70,13 @@ impl Shape {
                 vec![left.to_vec(), right.to_vec()]
             }
             Shape::Bridge => {
-                let (_, others) = order.split_first().expect("a cluster has nodes");
+                let (_bridge, others) = order.split_first().expect("a cluster has nodes");
                 let (left, right) = others.split_at(others.len() / 2);
                 vec![left.to_vec(), right.to_vec()]
             }
             Shape::Racks(racks) => racks.lists(),
         };
+        // The largest side does not count as damaged. Of equal ones, `rev` selects the first.
         let largest = (0..sides.len()).rev().max_by_key(|at| sides[*at].len());
         let mut cuts = BTreeMap::new();
         for (at, side) in sides.iter().enumerate().filter(|(at, _)| Some(*at) != largest) {

@@ -38,6 +38,7 @@ impl StoreFault {
         }
     }
 
+    /// How long it may take until it is confirmed, beyond the limit that applies to every fault.
     /// Only a broker's request shows the effect, and the next one may need a full segment.
     pub fn extra_confirm_ms(self) -> u64 {
         55_000

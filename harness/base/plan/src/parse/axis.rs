@@ -43,7 +43,7 @@ pub fn path_of(name: &str) -> String {
 /// Sets the value at a path, and creates missing tables. Returns the full path.
 pub fn set(table: &mut Table, name: &str, value: Value) -> Result<String, String> {
     let path = path_of(name);
-    // The key stays without a value, and gets that of the application.
+    // The value "present" sets nothing here: `present::resolve` fills in the application's value.
     if value.as_str() == Some(PRESENT)
         && table.contains_key("application")
         && super::present::can_replace(&path)
@@ -56,24 +56,25 @@ pub fn set(table: &mut Table, name: &str, value: Value) -> Result<String, String
             "`{name}` is not the path of a key; use a path such as topic.partitions"
         ));
     }
-    let mut at = parts[0];
-    let (last, between) = parts.split_last().expect("splitting gives at least one part");
-    let mut slot: &mut Value = match between.split_first() {
-        None => {
-            table.insert(path.clone(), value);
-            return Ok(path);
-        }
-        Some((first, _)) => table.entry(*first).or_insert_with(|| Value::Table(Table::new())),
+    let (last, ancestors) = parts.split_last().expect("splitting gives at least one part");
+    let Some((first, between)) = ancestors.split_first() else {
+        table.insert(path.clone(), value);
+        return Ok(path);
     };
-    for &part in &between[1..] {
-        slot = child(slot, part).ok_or_else(|| missing(name, at, part))?;
-        at = part;
+    let mut parent: &mut Value = table.entry(*first).or_insert_with(|| Value::Table(Table::new()));
+    let mut parent_key: &str = first;
+    for &part in between {
+        parent = ensure_child(parent, part).ok_or_else(|| missing(name, parent_key, part))?;
+        parent_key = part;
     }
-    match slot {
+    match parent {
         Value::Table(inner) => {
             inner.insert(last.to_string(), value);
         }
-        slot => *child(slot, last).ok_or_else(|| missing(name, at, last))? = value,
+        other => {
+            let item = ensure_child(other, last).ok_or_else(|| missing(name, parent_key, last))?;
+            *item = value;
+        }
     }
     Ok(path)
 }
@@ -91,8 +92,10 @@ fn keys_in(path: &str) -> Vec<&str> {
     path.split('.').collect()
 }
 
-fn child<'a>(slot: &'a mut Value, part: &str) -> Option<&'a mut Value> {
-    match slot {
+/// The value of a table's key, which becomes an empty table if it is missing, or an existing item
+/// of an array.
+fn ensure_child<'a>(parent: &'a mut Value, part: &str) -> Option<&'a mut Value> {
+    match parent {
         Value::Table(table) => {
             Some(table.entry(part).or_insert_with(|| Value::Table(Table::new())))
         }
@@ -101,8 +104,8 @@ fn child<'a>(slot: &'a mut Value, part: &str) -> Option<&'a mut Value> {
     }
 }
 
-fn missing(name: &str, at: &str, part: &str) -> String {
-    format!("unknown path `{name}`: the plan has no `{part}` in `{at}`")
+fn missing(name: &str, parent_key: &str, part: &str) -> String {
+    format!("unknown path `{name}`: the plan has no `{part}` in `{parent_key}`")
 }
 
 #[cfg(test)]

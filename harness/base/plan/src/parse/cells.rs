@@ -1,12 +1,16 @@
 //! Expands the matrix of a plan into its cells, and validates each of them.
+//!
+//! Axes vary in the order of their names, the last one fastest. Every cell passes the same checks
+//! as a plan of its own before the first cell runs. A cell that fails them is impossible, and the
+//! others can still run.
 
 use super::locator::Locator;
 use super::raw::RawPlan;
-use super::{axis, present, resolve};
+use super::{axis, present, resolve, single_error};
 use crate::matrix::{Cell, ImpossibleCell};
 use crate::plan::Plan;
 use crate::present::Present;
-use crate::problem::{PlanError, Problem};
+use crate::problem::PlanError;
 use crate::{Client, shipped};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -56,25 +60,14 @@ fn excluded<'a>(
     Ok(excluded)
 }
 
-/// Returns the cells that can run, and those that cannot. With an application, each client has a
-/// cell with the present settings: no exclusion removes it, and it is added if the axes lack it.
-pub(super) fn expand(
-    plan: &Plan,
-    table: &toml::Table,
-    present: &Present,
-    locator: &Locator<'_>,
-) -> Result<(Vec<Cell>, Vec<ImpossibleCell>), PlanError> {
-    if plan.matrix.is_empty() {
-        return Ok(Default::default());
-    }
-    let refuse = |problem: Problem| PlanError { problems: vec![problem] };
-    let axes: Vec<(&String, &Vec<toml::Value>)> = plan.matrix.iter().collect();
+/// Every combination of the values of the plan's axes.
+fn all_combinations(plan: &Plan, locator: &Locator<'_>) -> Result<Vec<Combination>, PlanError> {
     let mut combinations: Vec<Combination> = vec![Vec::new()];
-    for (axis, values) in axes {
+    for (axis, values) in &plan.matrix {
         if values.is_empty() {
             let message = format!("the axis `{axis}` has no values");
             let help = Some("add at least one value, or remove the axis".to_string());
-            return Err(refuse(locator.problem(&format!("matrix.{axis}"), message, help)));
+            return Err(single_error(locator.problem(&format!("matrix.{axis}"), message, help)));
         }
         let longer = combinations.iter().flat_map(|combination| {
             values.iter().map(|value| {
@@ -89,28 +82,44 @@ pub(super) fn expand(
         let message = format!("the matrix has more than {CELLS_MAX} cells");
         let help =
             Some("use fewer axes or values, or set an axis to one value with --set".to_string());
-        return Err(refuse(locator.problem("matrix", message, help)));
+        return Err(single_error(locator.problem("matrix", message, help)));
     }
+    Ok(combinations)
+}
+
+/// Returns the cells that can run, and those that cannot. With an application, each client has a
+/// cell with the present settings: no exclusion removes it, and it is added if the axes lack it.
+pub(super) fn expand(
+    plan: &Plan,
+    table: &toml::Table,
+    present: &Present,
+    locator: &Locator<'_>,
+) -> Result<(Vec<Cell>, Vec<ImpossibleCell>), PlanError> {
+    if plan.matrix.is_empty() {
+        return Ok(Default::default());
+    }
+    let combinations = all_combinations(plan, locator)?;
     let excluded = excluded(table, &combinations).map_err(|message| {
         let help = "write axes and values as in the matrix: exclude = [{ acks = \"0\" }]";
-        refuse(locator.problem("matrix.exclude", message, Some(help.to_string())))
+        single_error(locator.problem("matrix.exclude", message, Some(help.to_string())))
     })?;
     let (mut cells, mut impossible) = (Vec::new(), Vec::new());
     for combination in &combinations {
-        match cell(table, combination.clone(), present, locator)? {
+        match build_cell(table, combination.clone(), present, locator)? {
             Ok(cell) if cell.plan.application.is_unchanged => cells.push(cell),
             _ if excluded.contains(&combination) => {}
             Ok(cell) => cells.push(cell),
             Err(cell) => impossible.push(cell),
         }
     }
+    // Adds the cell with the present settings for each client that has none yet.
     let unchanged = cells.iter().filter(|cell| cell.plan.application.is_unchanged);
     let has_present_cell =
         BTreeSet::from_iter(unchanged.map(|cell| cell.plan.workload.client.clone()));
     for client in plan.clients().difference(&has_present_cell) {
         let of_client = combinations.iter().filter(|given| client_of(given, plan) == *client);
         for combination in with_present_values(of_client, present.for_client(client)) {
-            match cell(table, combination, present, locator)? {
+            match build_cell(table, combination, present, locator)? {
                 Ok(cell) if cell.plan.application.is_unchanged => cells.push(cell),
                 Err(cell) if !impossible.contains(&cell) => impossible.push(cell),
                 // `--set` has changed a present setting, or the matrix has this cell.
@@ -148,8 +157,9 @@ fn with_present_values<'a>(
     distinct
 }
 
-/// A misspelt axis or value is an error of the whole plan.
-fn cell(
+/// Builds the cell for one combination. The outer error is a misspelt axis or value, which fails
+/// the whole plan. The inner error is a combination that cannot run, which leaves the other cells.
+fn build_cell(
     table: &toml::Table,
     combination: Combination,
     present: &Present,
@@ -169,24 +179,36 @@ fn cell(
         }
         settings.push((axis, as_text));
     }
-    let problems = match resolve(&table, present, locator) {
-        Ok((plan, _)) => match plan.topic.min_insync_replicas {
-            Some(least) if least > plan.topic.replication_factor => {
-                let message = format!(
-                    "`min_insync_replicas` is {least}, above the replication factor {}",
-                    plan.topic.replication_factor
-                );
-                vec![locator.problem("matrix", message, None)]
-            }
-            _ => return Ok(Ok(Cell { settings, plan })),
-        },
-        Err(error) => error.problems,
-    };
-    let is_misspelt = RawPlan::deserialize(table).map_or(true, |raw| {
-        raw.recipe
-            .iter()
-            .any(|recipe| recipe.step.is_none() && shipped::recipe(&recipe.name).is_none())
-    });
-    let cell = ImpossibleCell { settings, problems };
-    if is_misspelt { Err(cell.into()) } else { Ok(Err(cell)) }
+    match resolve_cell(&table, present, locator) {
+        Ok(plan) => Ok(Ok(Cell { settings, plan })),
+        Err(error) => {
+            let cell = ImpossibleCell { settings, problems: error.problems };
+            if is_misspelt(table) { Err(cell.into()) } else { Ok(Err(cell)) }
+        }
+    }
+}
+
+/// Validates the plan of a cell. A `min_insync_replicas` above the replication factor, which is
+/// only a warning in a plan of its own, is an error here.
+fn resolve_cell(
+    table: &toml::Table,
+    present: &Present,
+    locator: &Locator<'_>,
+) -> Result<Plan, PlanError> {
+    let (plan, _warnings) = resolve(table, present, locator)?;
+    let factor = plan.topic.replication_factor;
+    if let Some(least) = plan.topic.min_insync_replicas
+        && least > factor
+    {
+        let message =
+            format!("`min_insync_replicas` is {least}, above the replication factor {factor}");
+        return Err(single_error(locator.problem("matrix", message, None)));
+    }
+    Ok(plan)
+}
+
+/// Whether the table has an unknown key, an unknown value, or the name of an unknown recipe.
+fn is_misspelt(table: toml::Table) -> bool {
+    let Ok(raw) = RawPlan::deserialize(table) else { return true };
+    raw.recipe.iter().any(|recipe| recipe.step.is_none() && shipped::recipe(&recipe.name).is_none())
 }

@@ -17,16 +17,19 @@ impl Locator<'_> {
     /// A problem with the value at a path. If the file does not contain it, the location is that of
     /// the nearest enclosing table.
     pub fn problem(&self, path: &str, message: String, help: Option<String>) -> Problem {
-        let is_set = |set: &str| {
+        let covers_path = |set: &str| {
             path.strip_prefix(set).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
-        if let Some((_, origin)) = self.set.iter().rev().find(|(set, _)| is_set(set)) {
+        // If the command line set the value, the last option that did so is the origin.
+        if let Some((_, origin)) = self.set.iter().rev().find(|(set, _)| covers_path(set)) {
             return Problem { origin: origin.clone(), location: None, message, help };
         }
         let location = self.span(path).map(|span| Location::from_span(self.text, span));
         Problem { origin: self.file.to_string(), location, message, help }
     }
 
+    /// The bytes to underline for the deepest part of the path that the file has: the key of a
+    /// table or an array, and otherwise the value.
     fn span(&self, path: &str) -> Option<Range<usize>> {
         let mut parts = path.split('.');
         let (key, mut value) = self.root.get_key_value(parts.next()?)?;

@@ -16,10 +16,11 @@ use crate::problem::{PlanError, Problem};
 use std::collections::BTreeMap;
 use toml::Value;
 
-/// As the value of a key: the application's.
+/// The value with which `--set` or an axis selects the application's own setting for a key.
 pub(super) const PRESENT: &str = "present";
 
-/// A client may do nothing for so long, although the cluster has recovered.
+/// The client properties with a time for which a client may do nothing, although the cluster has
+/// recovered. The longest of these times is added to `time.settle`.
 const WAITS: [&str; 8] = [
     "auto.commit.interval.ms",
     "fetch.error.backoff.ms",
@@ -42,6 +43,7 @@ pub(super) fn paths(present: &Present) -> impl Iterator<Item = (&'static str, &'
     parts.flat_map(|(paths, option)| paths.iter().map(move |path| (*path, option)))
 }
 
+/// Whether a setting of an application can replace the key at this path.
 pub(super) fn can_replace(path: &str) -> bool {
     [topic::PATHS, producer::PATHS, consumer::PATHS]
         .concat()
@@ -49,16 +51,20 @@ pub(super) fn can_replace(path: &str) -> bool {
         .any(|key| path.starts_with(key))
 }
 
-/// The value of an axis in the row of the present settings. `None`: they say nothing about it.
+/// The application's value for the key at this path, or [`PRESENT`] if it has no explicit one.
+/// `None`: the application's settings do not replace this key.
 pub(super) fn value(present: &Present, path: &str) -> Option<Value> {
-    paths(present).find(|(replaced, _)| path.starts_with(replaced))?;
+    if !paths(present).any(|(replaced, _)| path.starts_with(replaced)) {
+        return None;
+    }
     let text = (present.topic.as_ref().and_then(|existing| topic::value(existing, path)))
         .or_else(|| producer::value(present.producer.as_ref()?, path))
         .or_else(|| consumer::value(present.consumer.as_ref()?, path));
     Some(super::axis::value_of(text.as_deref().unwrap_or(PRESENT)))
 }
 
-/// Checks a plan, whose missing keys get the present settings.
+/// Fills the missing keys of a plan with the present settings, and validates it. Returns the plan
+/// and its warnings.
 pub(super) fn resolve(
     mut raw: RawPlan,
     present: &Present,
@@ -66,6 +72,7 @@ pub(super) fn resolve(
 ) -> Result<(Plan, Vec<Problem>), PlanError> {
     let present = present.for_client(&raw.workload.client);
     let name = raw.workload.name.as_ref().map_or(WorkloadName::Queue, |name| name.0);
+    // Each `fill` returns whether the plan has the application's values afterwards.
     let mut is_unchanged =
         present.topic.is_some() || present.producer.is_some() || present.consumer.is_some();
     if let Some(existing) = &present.topic {
@@ -94,7 +101,9 @@ pub(super) fn resolve(
     Ok((plan, warnings))
 }
 
-/// A native property overrides its translation, so it would undo a change by `--set` or an axis.
+/// The native properties whose librdkafka equivalents still have the application's values in
+/// `planned`. A native property overrides its equivalents, so the others would undo a change by
+/// `--set` or an axis.
 fn unchanged_in(planned: &Properties, native: &[NativeProperty]) -> Properties {
     let unchanged = native.iter().filter(|property| {
         property.translated.iter().all(|(name, value)| planned.get(name) == value.as_ref())
@@ -102,6 +111,7 @@ fn unchanged_in(planned: &Properties, native: &[NativeProperty]) -> Properties {
     unchanged.map(|property| (property.name.clone(), property.value.clone())).collect()
 }
 
+/// The parts of the application's settings that the plan does not test, each with the reason.
 fn not_checked(present: &Present, plan: &Plan) -> Vec<String> {
     let mut items = present.not_checked.clone();
     items.extend(present.topic.iter().filter_map(|existing| topic::not_checked(existing, plan)));

@@ -13,18 +13,22 @@ pub(super) fn add_defaults(plan: &mut Table) {
     let mut defaults: Table = PROGRAM_PLAN.parse().expect("the shipped plan parses: tested");
     defaults.remove("schema");
     defaults.remove("name");
+    // A plan with faults of its own gets neither the shipped faults nor the shipped `[time]`.
     if FAULTS.iter().any(|key| plan.contains_key(*key)) {
         defaults.retain(|key, _| !FAULTS.contains(&key) && key != "time");
     }
     add_missing(plan, defaults);
 }
 
+/// Adds the keys of `defaults` that the table lacks, also within nested tables.
 fn add_missing(table: &mut Table, defaults: Table) {
     for (key, default) in defaults {
         match (table.get_mut(&key), default) {
             (Some(Value::Table(own)), Value::Table(defaults)) => add_missing(own, defaults),
             (Some(_), _) => {}
-            (None, default) => drop(table.insert(key, default)),
+            (None, default) => {
+                table.insert(key, default);
+            }
         }
     }
 }

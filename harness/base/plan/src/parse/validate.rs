@@ -58,7 +58,16 @@ const NODES_MAX: u32 = ranges::NODES.most as u32;
 /// Voters in a quorum.
 const CONTROLLERS_MAX: u32 = 9;
 
+/// Brokers are named `n1`, `n2`, …, also those that are controllers too.
+const BROKER_PREFIX: char = 'n';
+/// Dedicated controllers are named `c1`, `c2`, ….
+const CONTROLLER_PREFIX: char = 'c';
+
 /// Collects the errors and warnings of one plan.
+///
+/// Its methods record errors instead of returning them. A `read_…` method turns keys into a value;
+/// after an error it returns a substitute or `None`, so that the other keys are checked too. `path`
+/// is the location for errors, such as `fault.0.every`.
 pub(crate) struct Validator<'a> {
     locator: &'a Locator<'a>,
     /// False for an external cluster that was not asked for its brokers and controllers yet. The
@@ -90,6 +99,7 @@ impl<'a> Validator<'a> {
         self.warnings.push(self.problem(path, message.into(), help.into()));
     }
 
+    /// An empty `help` means none. The `[target]` of cluster B is `[mirror.target]` in the file.
     fn problem(&self, path: &str, message: String, help: String) -> Problem {
         let is_of_b = self.cluster == ClusterName::B && path.starts_with("target");
         let path = if is_of_b { &format!("mirror.{path}") } else { path };
@@ -97,6 +107,7 @@ impl<'a> Validator<'a> {
     }
 }
 
+/// Validates a plan and fills in its defaults. Returns the plan and its warnings.
 pub(crate) fn resolve(
     mut raw: RawPlan,
     locator: &Locator<'_>,
@@ -111,7 +122,7 @@ pub(crate) fn resolve(
         ),
         None => validator.error("", "`schema` is missing", "add the line: schema = 1"),
     }
-    validator.cluster_keys(&raw);
+    validator.check_cluster_keys(&raw);
     if raw.mirror.is_some() && !raw.objectives.is_empty() {
         let help = "remove [objectives]; verdict.json has the RPO and the RTO of the mirror";
         validator.error("objectives", "objectives apply to a plan with one cluster", help);
@@ -121,8 +132,8 @@ pub(crate) fn resolve(
         validator.error("program", message, "remove [mirror] or [program]");
     }
     let plan = match raw.mirror.take() {
-        Some(mirror) => validator.mirrored_plan(raw, mirror),
-        None => validator.plan(raw),
+        Some(mirror) => validator.read_mirrored_plan(raw, mirror),
+        None => validator.read_plan(raw),
     };
     let has_faults = plan.clusters().any(|(_, plan)| plan.faults().next().is_some())
         || plan.mirror.as_ref().is_some_and(|mirror| mirror.drill.is_some());
@@ -139,7 +150,7 @@ pub(crate) fn resolve(
 
 pub(crate) fn resolve_target(raw: RawTarget, locator: &Locator<'_>) -> Result<Target, PlanError> {
     let mut validator = Validator::new(&raw, locator);
-    let target = validator.target(raw);
+    let target = validator.read_target(raw);
     let problems = validator.problems;
     if problems.is_empty() { Ok(target) } else { Err(PlanError { problems }) }
 }
@@ -155,27 +166,27 @@ fn is_name_character(character: char) -> bool {
 
 impl Validator<'_> {
     /// The plan of one cluster.
-    fn plan(&mut self, mut raw: RawPlan) -> Plan {
+    fn read_plan(&mut self, mut raw: RawPlan) -> Plan {
         let spares = raw.target.spares;
-        raw.need_voters(self.cluster);
-        raw.need_tiering();
-        raw.need_long_outage();
+        raw.add_voter_defaults(self.cluster);
+        raw.add_tiering_defaults();
+        raw.add_long_outage();
         raw.matrix.remove(super::cells::EXCLUDE);
         let has_optional =
             raw.target.optional_faults.unwrap_or(raw.target.kind != Some(TargetKind::External));
-        let name = self.name(raw.name);
-        let target = self.target(raw.target);
-        let topic = self.topic(raw.topic, &target);
-        let workload = self.workload(raw.workload);
-        self.consumer_racks(&workload.consumer_racks, &target);
-        let time = self.time(raw.time, &target, &workload);
+        let name = self.read_name(raw.name);
+        let target = self.read_target(raw.target);
+        let topic = self.read_topic(raw.topic, &target);
+        let workload = self.read_workload(raw.workload);
+        self.check_consumer_racks(&workload.consumer_racks, &target);
+        let time = self.read_time(raw.time, &target, &workload);
         let limits = Limits {
             damaged: raw.limits.damaged.unwrap_or(Damaged::Minority),
             recovery_wait: raw.limits.recovery_wait.unwrap_or(Millis(10_000)),
             others_offline: raw.limits.others_offline.unwrap_or(Millis(30_000)),
             highest_rate: raw.limits.highest_rate,
         };
-        let program = raw.program.and_then(|program| self.program(program, &target, &topic));
+        let program = raw.program.and_then(|program| self.read_program(program, &target, &topic));
         let mut plan = Plan {
             schema: SCHEMA,
             name,
@@ -195,22 +206,22 @@ impl Validator<'_> {
             left_out: None,
             matrix: raw.matrix,
         };
-        self.application(&plan);
-        self.placement(&plan);
-        self.driver(&plan);
+        self.check_application(&plan);
+        self.check_placement(&plan);
+        self.check_driver(&plan);
         let damaged = plan.limits.damaged.among(plan.target.nodes as usize);
         self.require_consent("limits.damaged", "the plan", damaged, &plan);
-        self.entries(raw.fault, raw.recipe, raw.mix, has_optional, &mut plan);
-        self.several_topics(&plan);
-        self.idle_times(&plan);
-        self.tiered_topic(&plan);
+        self.add_entries(raw.fault, raw.recipe, raw.mix, has_optional, &mut plan);
+        self.check_several_topics(&plan);
+        self.check_idle_times(&plan);
+        self.check_tiered_topic(&plan);
         self.leave_out_store_faults(&mut plan);
-        plan.target.spares = self.spares(spares, &plan);
+        plan.target.spares = self.read_spares(spares, &plan);
         plan
     }
 
     /// Adds the faults, recipes and mixes that name the validator's cluster.
-    fn entries(
+    fn add_entries(
         &mut self,
         faults: Vec<RawFault>,
         recipes: Vec<RawRecipe>,
@@ -222,18 +233,20 @@ impl Validator<'_> {
         let is_own = |cluster: Option<ClusterName>| cluster.unwrap_or_default() == own;
         let given = faults.into_iter().enumerate().filter(|(_, raw)| is_own(raw.cluster));
         let given = self.select_faults(given, has_optional, plan).into_iter();
-        plan.faults =
-            given.filter_map(|(at, raw)| self.fault(&format!("fault.{at}"), raw, plan)).collect();
-        self.all_partitions(plan);
+        plan.faults = given
+            .filter_map(|(at, raw)| self.read_fault(&format!("fault.{at}"), raw, plan))
+            .collect();
+        self.check_total_partitions(plan);
         let given = recipes.into_iter().enumerate().filter(|(_, raw)| is_own(raw.cluster));
-        plan.recipes =
-            given.filter_map(|(at, raw)| self.recipe(&format!("recipe.{at}"), raw, plan)).collect();
+        plan.recipes = given
+            .filter_map(|(at, raw)| self.read_recipe(&format!("recipe.{at}"), raw, plan))
+            .collect();
         let given = mixes.into_iter().enumerate().filter(|(_, raw)| is_own(raw.cluster));
         plan.mixes =
-            given.filter_map(|(at, raw)| self.mix(&format!("mix.{at}"), raw, plan)).collect();
+            given.filter_map(|(at, raw)| self.read_mix(&format!("mix.{at}"), raw, plan)).collect();
     }
 
-    fn name(&mut self, name: Option<String>) -> String {
+    fn read_name(&mut self, name: Option<String>) -> String {
         let name = name.unwrap_or_default();
         let is_legal = name.chars().all(is_name_character);
         if name.is_empty() {
@@ -250,7 +263,7 @@ impl Validator<'_> {
 
     /// Rejects properties that have a key of their own in the section, so that a plan cannot set
     /// the same value twice. `fields`: each property with its key, or "" if highwater sets it.
-    fn no_property_with_key(
+    fn reject_properties_with_key(
         &mut self,
         section: &str,
         given: &BTreeMap<String, String>,
@@ -269,15 +282,15 @@ impl Validator<'_> {
         }
     }
 
-    fn target(&mut self, raw: RawTarget) -> Target {
-        self.external_keys(&raw);
+    fn read_target(&mut self, raw: RawTarget) -> Target {
+        self.check_external_keys(&raw);
         let is_external = raw.kind == Some(TargetKind::External);
         // The size of an external cluster is known when the plan is about to run. Until then, the
         // plan may use any number of brokers.
         let nodes = raw.nodes.unwrap_or(if is_external { NODES_MAX } else { 3 });
         let nodes_max = if is_external { u32::MAX } else { NODES_MAX };
         if !is_external {
-            self.within("target.nodes", nodes.into(), "nodes", &ranges::NODES);
+            self.check_range("target.nodes", nodes.into(), "nodes", &ranges::NODES);
         }
         let controllers = raw.controllers.unwrap_or(Controllers::Combined);
         let count = match controllers {
@@ -306,7 +319,7 @@ impl Validator<'_> {
             ("broker.rack", "racks"),
             ("log.dirs", "log_dirs"),
         ];
-        self.no_property_with_key("target", &properties, &FIELDS);
+        self.reject_properties_with_key("target", &properties, &FIELDS);
         let kind = raw.kind.unwrap_or(TargetKind::Bundled);
         let defects = raw.defects.unwrap_or_default();
         let is_kafka = kind == TargetKind::Kafka;
@@ -361,7 +374,7 @@ impl Validator<'_> {
             cuts: raw.cuts,
             round_trip: raw.round_trip,
             properties,
-            prefix: self.prefix(raw.prefix),
+            prefix: self.read_prefix(raw.prefix),
             bootstrap: raw.bootstrap.unwrap_or_default(),
             damaged: raw.damaged,
             unavailable: raw.unavailable.unwrap_or_default(),
@@ -369,22 +382,22 @@ impl Validator<'_> {
             command_config: raw.command_config,
             durability: raw.durability,
             default_replication_factor: raw.default_replication_factor,
-            client: self.client_properties(raw.client),
-            node: self.node_access(raw.node),
-            launch: self.launch(raw.launch),
+            client: self.read_client_properties(raw.client),
+            node: self.read_node_access(raw.node),
+            launch: self.read_launch(raw.launch),
         };
-        self.quorum(&mut target);
+        self.limit_observers(&mut target);
         if is_external {
             // Only the cluster knows the names of its nodes.
             target.racks = raw.racks.filter(|racks| !racks.is_empty());
         } else if let Some(lists) = raw.racks {
             let nodes = parameters::node_names(&target);
-            target.racks = self.racks("target.racks", &lists, &nodes).map(|_| lists);
+            target.racks = self.read_racks("target.racks", &lists, &nodes).map(|_| lists);
         }
         target
     }
 
-    fn topic_name(&mut self, path: &str, name: &str) {
+    fn check_topic_name(&mut self, path: &str, name: &str) {
         let is_legal = name.chars().all(is_name_character);
         if name.len() > 249 || !is_legal || ["", ".", ".."].contains(&name) {
             let message = format!("`{name}` is not a valid topic name");
@@ -393,11 +406,11 @@ impl Validator<'_> {
         }
     }
 
-    fn topic(&mut self, raw: RawTopic, target: &Target) -> Topic {
+    fn read_topic(&mut self, raw: RawTopic, target: &Target) -> Topic {
         let name = raw.name.unwrap_or_else(|| "highwater".to_string());
-        self.topic_name("topic.name", &name);
+        self.check_topic_name("topic.name", &name);
         let partitions = raw.partitions.unwrap_or(10);
-        self.within("topic.partitions", partitions.into(), "partitions", &ranges::PARTITIONS);
+        self.check_range("topic.partitions", partitions.into(), "partitions", &ranges::PARTITIONS);
         let nodes = target.nodes;
         let default_factor = nodes.min(target.default_replication_factor.map_or(3, u32::from));
         let factor = raw.replication_factor.unwrap_or(default_factor as u16);
@@ -427,18 +440,19 @@ impl Validator<'_> {
             self.warn("topic.min_insync_replicas", message, help);
         }
         let properties = as_text(raw.properties);
-        const FIELDS: [(&str, &str); 4] = [
+        const FIELDS: [(&str, &str); 2] = [
             ("min.insync.replicas", "min_insync_replicas"),
             ("unclean.leader.election.enable", "unclean"),
-            ("flush.messages", "flush"),
-            ("flush.ms", "flush"),
         ];
-        // An external cluster is tested with its own settings.
+        const FLUSH_FIELDS: [(&str, &str); 2] =
+            [("flush.messages", "flush"), ("flush.ms", "flush")];
+        self.reject_properties_with_key("topic", &properties, &FIELDS);
+        // An external cluster is tested with its own settings, so it gets no defaults. Its topics
+        // may also flush in ways that only properties can express.
         let is_local = target.kind != TargetKind::External;
-        // Its topics may flush in ways for which `flush` has no value.
-        let has_flush = is_local || raw.flush.is_some_and(|flush| flush != Flush::None);
-        let fields = if has_flush { &FIELDS[..] } else { &FIELDS[..2] };
-        self.no_property_with_key("topic", &properties, fields);
+        if is_local || raw.flush.is_some_and(|flush| flush != Flush::None) {
+            self.reject_properties_with_key("topic", &properties, &FLUSH_FIELDS);
+        }
         Topic {
             name,
             partitions,
@@ -453,7 +467,7 @@ impl Validator<'_> {
         }
     }
 
-    fn workload(&mut self, raw: RawWorkload) -> Workload {
+    fn read_workload(&mut self, raw: RawWorkload) -> Workload {
         let acks = raw.acks.map_or(Acks::All, |acks| acks.0);
         let idempotence = raw.idempotence.unwrap_or(acks == Acks::All);
         let retries = raw.retries.unwrap_or(RETRIES_DEFAULT);
@@ -486,10 +500,10 @@ impl Validator<'_> {
             ("producers", producers, "producers", &ranges::PRODUCERS),
             ("consumers", consumers, "consumers", &ranges::CONSUMERS),
         ] {
-            self.within(&format!("workload.{key}"), value.into(), what, range);
+            self.check_range(&format!("workload.{key}"), value.into(), what, range);
         }
         if let Some(per_second) = rate.per_second {
-            self.within("workload.rate", per_second, "records a second", &ranges::RATE);
+            self.check_range("workload.rate", per_second, "records a second", &ranges::RATE);
         }
         let name = raw.name.as_ref().map_or(WorkloadName::Queue, |name| name.0);
         let is_group = name.has_group();
@@ -526,7 +540,7 @@ impl Validator<'_> {
             }
         }
         if has_transactions {
-            self.transactions(&raw, name, idempotence);
+            self.check_transactions(&raw, name, idempotence);
         }
         if raw.churn.is_some_and(|churn| churn.0 > 0 && churn < ranges::CHURN_MIN) {
             let message = "clients would be replaced before they have done anything";
@@ -553,18 +567,18 @@ impl Validator<'_> {
             ("bootstrap.servers", ""),
             ("statistics.interval.ms", ""),
         ];
-        self.no_property_with_key("workload", &properties, &FIELDS);
-        self.no_security(&properties);
+        self.reject_properties_with_key("workload", &properties, &FIELDS);
+        self.reject_security_properties(&properties);
         let record_bytes =
             raw.record_bytes.unwrap_or(SizeRange { least: Bytes(1024), most: Bytes(1024) });
-        self.record_bytes(record_bytes, properties.contains_key("message.max.bytes"));
+        self.check_record_bytes(record_bytes, properties.contains_key("message.max.bytes"));
         Workload {
             name,
             client: raw.client,
             producers,
             consumers,
             rate,
-            bursts: self.bursts(raw.burst, raw.idle, rate),
+            bursts: self.read_bursts(raw.burst, raw.idle, rate),
             record_bytes,
             topics: raw.topics.unwrap_or(1),
             acks,
@@ -577,15 +591,15 @@ impl Validator<'_> {
             aborts: has_transactions.then(|| raw.aborts.unwrap_or(ABORTS_DEFAULT)),
             churn,
             group_protocol: self
-                .group_protocol(raw.group_protocol.map(|protocol| protocol.0), name),
+                .read_group_protocol(raw.group_protocol.map(|protocol| protocol.0), name),
             consumer_racks: raw.consumer_racks,
             kafka_home: raw.kafka_home,
             properties,
         }
     }
 
-    /// `larger`: the plan sets `message.max.bytes` of the clients.
-    fn record_bytes(&mut self, sizes: SizeRange, larger: bool) {
+    /// Rejects sizes out of range. `larger`: the plan sets `message.max.bytes` of the clients.
+    fn check_record_bytes(&mut self, sizes: SizeRange, larger: bool) {
         use ranges::{LARGE_RECORD_BYTES_MAX, RECORD_BYTES_MAX, RECORD_BYTES_MIN};
         let most = if larger { LARGE_RECORD_BYTES_MAX } else { RECORD_BYTES_MAX };
         let is_outside = |size: &Bytes| !(RECORD_BYTES_MIN..=most).contains(&size.0);
@@ -602,7 +616,7 @@ impl Validator<'_> {
         self.error("workload.record_bytes", message, help);
     }
 
-    fn transactions(&mut self, raw: &RawWorkload, name: WorkloadName, idempotence: bool) {
+    fn check_transactions(&mut self, raw: &RawWorkload, name: WorkloadName, idempotence: bool) {
         if name.is_transactional() && !idempotence {
             let message = "transactions need idempotence and acks = \"all\"";
             self.error("workload.idempotence", message, "remove `acks` and `idempotence`");
@@ -610,7 +624,7 @@ impl Validator<'_> {
         if let Some(records) = raw.transaction_records {
             let what = "records in a transaction";
             let range = &ranges::TRANSACTION_RECORDS;
-            self.within("workload.transaction_records", records.into(), what, range);
+            self.check_range("workload.transaction_records", records.into(), what, range);
         }
         if raw.aborts.is_some_and(|share| !(0.0..=1.0).contains(&share)) {
             self.error(
@@ -621,7 +635,7 @@ impl Validator<'_> {
         }
     }
 
-    fn time(&mut self, raw: RawTime, target: &Target, workload: &Workload) -> Time {
+    fn read_time(&mut self, raw: RawTime, target: &Target, workload: &Workload) -> Time {
         let time = Time {
             setup: raw.setup.unwrap_or(Millis(60_000)),
             warm_up: raw.warm_up.unwrap_or(Millis(60_000)),
@@ -654,6 +668,7 @@ impl Validator<'_> {
                 format!("use {} or less, and start further runs with other seeds", ranges::RUN_MAX);
             self.error("time.run", message, help);
         }
+        // The longer of the two minimum times applies, with its reason.
         let (least, until) = std::cmp::max(
             (ranges::settle_min(target.profile), "all replicas are in sync"),
             (ranges::settle_min_of_group(target, workload), "a group has replaced a member"),

@@ -9,10 +9,10 @@ use std::fmt;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Client {
-    /// In highwater's process. All others have a driver.
+    /// Runs in highwater's process. Every other client runs in a process of its own, its driver.
     #[default]
     Librdkafka,
-    /// With its release, if the plan names one.
+    /// The Java client, with its release if the plan names one.
     Java(Option<String>),
     FranzGo,
     /// The user's own driver.
@@ -30,11 +30,13 @@ impl TryFrom<String> for Client {
     type Error = String;
 
     fn try_from(text: String) -> Result<Client, String> {
+        let has_driver =
+            |release: &str| release_numbers(release).is_some_and(|numbers| numbers >= [2, 8, 0]);
         match (text.as_str(), text.strip_prefix("java:")) {
             ("librdkafka", _) => Ok(Client::Librdkafka),
             ("franz-go", _) => Ok(Client::FranzGo),
             ("java", _) => Ok(Client::Java(None)),
-            (_, Some(release)) if release_numbers(release) >= Some([2, 8, 0]) => {
+            (_, Some(release)) if has_driver(release) => {
                 Ok(Client::Java(Some(release.to_string())))
             }
             (_, Some(_)) => {
@@ -138,6 +140,7 @@ impl Launch {
     }
 }
 
+/// The text with the placeholders `{name}` and `{run}` filled in. `{client}` remains.
 fn expanded(text: &str, run: u64) -> String {
     text.replace("{name}", "highwater-{run}-{client}").replace("{run}", &format!("{run:016x}"))
 }

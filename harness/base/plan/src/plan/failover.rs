@@ -2,9 +2,9 @@
 
 use super::Plan;
 
-/// For heartbeats that wait at a stalled controller, for the observer, and for a busy machine.
+/// Extra time for heartbeats that wait at a stalled controller, the observer, and a busy machine.
 const MARGIN_MS: u64 = 10_000;
-/// No setting makes a fault last longer.
+/// The longest wait for a failover, whatever the cluster's settings are.
 const LIMIT_MAX_MS: u64 = 300_000;
 /// Kafka's default of `controller.quorum.fetch.timeout.ms`.
 const QUORUM_TIMEOUT_MS: u64 = 2_000;
@@ -13,14 +13,17 @@ const QUORUM_TIMEOUT_MS: u64 = 2_000;
 const FORWARDING_TIMEOUT_MS: u64 = 30_000;
 
 impl Plan {
-    /// How long a fault waits for its failover. `reported`: the highest value that a broker reports
-    /// for a setting. Dedicated controllers may have other values, so the plan's count too.
+    /// How long a fault waits for its failover. `reported` returns the highest value that a broker
+    /// reports for a setting. Dedicated controllers may have other values, so the values in the
+    /// plan are considered too.
     ///
-    /// The target may be the active controller too. Its successor begins every session anew.
+    /// The limit covers two sessions, because the target may also be the active controller, whose
+    /// successor restarts every broker's session.
     pub fn failover_limit_ms(&self, reported: impl Fn(&str) -> Option<u64>) -> u64 {
         let setting = |name: &str| {
-            let planned = self.target.properties.get(name).and_then(|value| value.parse().ok());
-            reported(name).max(planned).unwrap_or(0).min(LIMIT_MAX_MS)
+            let planned = self.target.properties.get(name);
+            let planned_ms: u64 = planned.and_then(|value| value.parse().ok()).unwrap_or(0);
+            reported(name).unwrap_or(0).max(planned_ms).min(LIMIT_MAX_MS)
         };
         let session_ms = setting("broker.session.timeout.ms")
             .max(setting("zookeeper.session.timeout.ms"))
@@ -30,8 +33,8 @@ impl Plan {
         (forwarding_ms.max(2 * session_ms) + 2 * quorum_ms + MARGIN_MS).min(LIMIT_MAX_MS)
     }
 
-    /// How long faults may go on after `time.run`. It is known without the cluster, because the
-    /// space for the load is checked with it.
+    /// How long faults may go on after `time.run`. It does not use the cluster's reported
+    /// settings, because the check of free disk space needs it.
     pub fn overtime_ms(&self) -> u64 {
         let failovers_ms = self.failover_count() * self.failover_limit_ms(|_| None);
         self.time.heal.0 + failovers_ms + self.waits_for_program_ms()

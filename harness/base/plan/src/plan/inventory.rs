@@ -14,7 +14,7 @@ use crate::units::Millis;
 use model::fault::Role;
 use std::collections::BTreeSet;
 
-/// A fault with its target role and its peers.
+/// One fault of a plan with its target role and its peers: a single fault, or a step of a recipe.
 pub(crate) struct Part<'a> {
     pub fault: Fault,
     pub on: &'a Role,
@@ -26,6 +26,7 @@ impl<Trigger> PlannedFault<Trigger> {
         Part { fault: self.fault, on: &self.on, peers: self.peers.as_ref() }
     }
 
+    /// The longest time from its injection to its healing.
     fn longest_ms(&self) -> u64 {
         self.fault.confirm_ms().saturating_add(self.hold.most.0)
     }
@@ -49,9 +50,9 @@ impl<Trigger> PlannedRecipe<Trigger> {
     fn held_parts(&self) -> impl Iterator<Item = (Part<'_>, Millis)> {
         self.steps.iter().enumerate().filter_map(|(at, step)| {
             let Step::Do { id, fault, on, peers, .. } = step else { return None };
-            let is_healing = |step: &Step| matches!(step, Step::Heal { step } if step == id);
-            let during = self.steps[at..].iter().take_while(|step| !is_healing(step));
-            let waits_ms = during.map(|step| match step {
+            let is_healing = |later: &Step| matches!(later, Step::Heal { step } if step == id);
+            let until_healed = self.steps[at..].iter().take_while(|later| !is_healing(later));
+            let waits_ms = until_healed.map(|later| match later {
                 Step::Wait { until: Wait::Time(range), .. } => range.least.0,
                 _ => 0,
             });
@@ -60,7 +61,7 @@ impl<Trigger> PlannedRecipe<Trigger> {
         })
     }
 
-    /// Its first fault may last until its end.
+    /// The longest time that all steps take together; the first fault may last that long.
     fn longest_ms(&self) -> u64 {
         let steps = self.steps.iter().map(|step| match step {
             Step::Do { fault, .. } => fault.confirm_ms(),
@@ -73,7 +74,8 @@ impl<Trigger> PlannedRecipe<Trigger> {
 }
 
 impl Plan {
-    /// Entries of a mix with weight 0 are never selected, and left out.
+    /// All faults with their targets. Entries of a mix with weight 0 are left out, because they are
+    /// never selected.
     pub(crate) fn parts(&self) -> impl Iterator<Item = Part<'_>> {
         let mixed = self.mixes.iter().flat_map(|mix| {
             let faults = mix.faults.iter().filter(|fault| fault.trigger.weight > 0);
@@ -101,14 +103,15 @@ impl Plan {
         self.mixes.iter().flat_map(|mix| &mix.faults).filter(|fault| fault.trigger.weight > 0)
     }
 
-    /// The plan without its mixes, and with further recipes that consist of their faults.
+    /// The plan with its mixes replaced by these recipes, which consist of the mixes' faults.
     pub fn with_recipes_for_mixes(&self, recipes: impl IntoIterator<Item = PlannedRecipe>) -> Plan {
         let mut plan = Plan { mixes: Vec::new(), ..self.clone() };
         plan.recipes.extend(recipes);
         plan
     }
 
-    /// Removes all other faults, the recipes that contain one, and the mixes that are empty then.
+    /// Removes the faults for which `keeps` is false, the recipes that contain one, and the mixes
+    /// that are empty then.
     pub(crate) fn retain_faults(&mut self, keeps: fn(Fault) -> bool) {
         self.faults.retain(|planned| keeps(planned.fault));
         self.recipes.retain(|recipe| recipe.faults().all(keeps));
@@ -160,7 +163,7 @@ impl Plan {
             Fault::Split { shape: Shape::Racks(racks) } => racks.lists().concat(),
             _ => Vec::new(),
         });
-        let in_racks = self.target.racks.iter().flatten().flatten().cloned();
+        let in_racks = self.target.racks.iter().flat_map(|racks| racks.concat());
         names.chain(parameters).chain(in_racks).collect()
     }
 

@@ -29,7 +29,7 @@ pub struct Mirror {
     pub catch_up: Millis,
     /// How far the commits of the lagging group are behind the end of the log.
     pub group_lag: Millis,
-    /// `None`: the user runs the mirror.
+    /// The MirrorMaker that highwater starts. `None`: the user runs the mirror.
     #[serde(flatten)]
     pub maker: Option<MirrorMaker>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -37,7 +37,8 @@ pub struct Mirror {
     /// The plan of cluster B. Its topic has another name than that of A.
     #[serde(rename = "target", serialize_with = "serialize_target")]
     pub b: Box<Plan>,
-    /// The faults on the workers, as the plan of a cluster whose brokers are `w1`, `w2`, ….
+    /// The faults on MirrorMaker's worker processes, as the plan of a cluster whose brokers are
+    /// `w1`, `w2`, ….
     #[serde(skip)]
     pub of_workers: Box<Plan>,
 }
@@ -155,7 +156,8 @@ impl ClusterName {
         }
     }
 
-    /// Its own seed, so that equal entries for two clusters do not draw equal faults.
+    /// The seed of this cluster's schedule. It differs between the clusters, so that equal entries
+    /// for two of them do not draw equal faults.
     pub fn seed(self, run_seed: u64) -> u64 {
         run_seed ^ ((self as u64) << 40)
     }
@@ -214,6 +216,7 @@ impl Plan {
     }
 }
 
+/// The entries as TOML tables `[[key]]`, each with the key `cluster` added.
 fn tables<T: Serialize>(key: &str, entries: &[T], cluster: ClusterName) -> String {
     #[derive(Serialize)]
     struct Entry<'a, T> {

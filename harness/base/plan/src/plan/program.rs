@@ -5,7 +5,8 @@ use crate::units::{Millis, Rate};
 use model::program::Delivery;
 use serde::Serialize;
 
-/// Texts may have placeholders such as `{bootstrap}` (docs/reference/programs.md).
+/// A program with its input, its outputs and its promises. Its texts may have placeholders such as
+/// `{bootstrap}` (docs/reference/programs.md).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Program {
     pub command: CommandLine,
@@ -18,9 +19,9 @@ pub struct Program {
     pub port: Option<u16>,
     #[serde(flatten)]
     pub input: Input,
-    /// The template of a record. It has `{id}`.
+    /// The template of an input record. It contains the placeholder `{id}`.
     pub record: String,
-    /// Of all keys together; never unlimited.
+    /// Input records per second, of all record keys together; never unlimited.
     pub rate: Rate,
     /// The topics that every record must reach.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -34,9 +35,9 @@ pub struct Program {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
     pub promise: Delivery,
-    /// It keeps the order of the records of each key.
+    /// Whether the program promises to keep the order of the records of each key.
     pub ordered: bool,
-    /// It is stuck after this time without progress.
+    /// The time without progress after which the program counts as stuck.
     pub patience: Millis,
 }
 
@@ -60,7 +61,7 @@ impl Program {
     /// About how long the shipped faults take, with the waits for the program.
     pub const EXPECTED_MS: u64 = 300_000;
 
-    /// `None`: the program gets its records from a file, by HTTP or by a command.
+    /// The topic that it reads. `None`: it gets its records from a file, by HTTP or by a command.
     pub fn input_topic(&self) -> Option<&str> {
         match &self.input {
             Input::Topic(name) => Some(name),

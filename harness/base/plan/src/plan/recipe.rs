@@ -73,8 +73,8 @@ pub struct Recipe {
 /// One step of a recipe.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
-    /// Inject a fault. The next step follows when the fault is confirmed, or a hold is armed; the
-    /// fault lasts until a `Heal` step or the recipe's end.
+    /// Inject a fault. The next step follows when the fault is confirmed, or when the proxy is
+    /// ready to hold a message. The fault lasts until a `Heal` step or the recipe's end.
     Do {
         id: String,
         fault: Fault,
@@ -112,11 +112,12 @@ pub enum Wait {
     IsrWithout { step: String },
     /// The fault of an earlier step is cleared.
     Cleared { step: String },
-    /// The hold of an earlier step has caught its request or response.
+    /// The `hold-request` or `hold-response` of an earlier step has caught its message.
     Held { step: String },
     /// The controller lists the nodes of an earlier step as registered and not fenced.
     Unfenced { step: String },
-    /// It differs from what it was when an earlier step was injected or healed.
+    /// The leader, the ISR or the controller has changed since an earlier step was injected or
+    /// healed.
     Changed { what: Change, since: String },
 }
 
@@ -132,7 +133,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// By the name of its wait in plans.
+    /// The change for a value of `wait` in plans, such as `leader-changed`.
     pub(crate) fn named(word: &str) -> Option<Change> {
         [Change::Leader, Change::Isr, Change::Controller]
             .into_iter()

@@ -1,7 +1,7 @@
 //! `highwater doctor PLAN`: whether a plan could run on a cluster that highwater did not start, and
 //! what killed runs have left there.
 
-use super::{existing, write_line};
+use super::{existing_ancestor, write_line};
 use crate::cli::DoctorArgs;
 use anyhow::{Context, Result};
 use campaigns::comparison::layout::Layout;
@@ -15,9 +15,9 @@ use std::process::ExitCode;
 use store::Store;
 use targets::external::{Copies, Line, doctor, volume};
 
-/// Of a history, for each record; measured are 25 to 39 (docs/reference/performance.md).
+/// An upper estimate; measured are 25 to 39 bytes (docs/reference/performance.md).
 const HISTORY_BYTES_PER_RECORD: u64 = 50;
-/// Logs, metrics and reports.
+/// The space for a run's logs, metrics and reports.
 const OTHER_BYTES: u64 = 200 << 20;
 
 pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
@@ -85,7 +85,7 @@ fn clean(plan: &Plan, store: &Store) -> Result<Vec<Line>> {
     Ok(lines)
 }
 
-/// With two clusters, each line names its own.
+/// If the plan has two clusters, puts the name of this one before each line.
 fn with_site(plan: &Plan, site: Site, mut lines: Vec<Line>) -> Vec<Line> {
     if plan.mirror.is_some() {
         lines.iter_mut().for_each(|(what, _)| *what = format!("{}: {what}", site.as_str()));
@@ -108,19 +108,22 @@ fn check(name: &str, overrides: &[Override], plan: &Plan, store: &Store) -> Resu
     let (mut lines, mut sizes) = (Vec::new(), Vec::new());
     for (site, own) in Site::ALL.into_iter().zip(plan.sites()) {
         if own.target.kind != TargetKind::External {
+            // `None` stands for a local cluster. One that does not respond gets no entry.
             sizes.push(None);
             continue;
         }
         let checked = doctor::check(own);
         lines.extend(with_site(plan, site, checked.lines));
-        sizes.extend(checked.size.map(Some));
+        if checked.size.is_some() {
+            sizes.push(checked.size);
+        }
     }
     if plan.mirror.is_some()
         && let Err(error) = runner::fetch(plan, ProgressMode::Auto)
     {
         lines.push(("mirror".to_string(), Err(format!("{error:#}"))));
     }
-    lines.push((store.root().display().to_string(), space(store, plan)));
+    lines.push((store.root().display().to_string(), check_space(store, plan)));
     if sizes.len() != plan.sites().count() {
         // A cluster did not respond.
         return Ok(lines);
@@ -138,35 +141,32 @@ fn check(name: &str, overrides: &[Override], plan: &Plan, store: &Store) -> Resu
 /// Rehearses the plan, or each run of its comparison.
 fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> {
     let layout = Layout::for_plan(&found.loaded);
-    let groups = layout.groups.iter().filter(|group| group.column.is_some());
-    let whole = layout
-        .groups
-        .is_empty()
-        .then(|| (name.to_string(), std::slice::from_ref(&found.loaded.plan)));
+    let with_faults = layout.groups.iter().filter(|group| group.column.is_some());
+    let mut runs = Vec::from_iter(with_faults.map(|group| (layout.title(group), &group.plans[..])));
+    if layout.groups.is_empty() {
+        runs.push((name.to_string(), std::slice::from_ref(&found.loaded.plan)));
+    }
     targets::local::isolation::enter(&found.loaded.plan)?;
     let interrupt = Interrupt::install()?;
     let impossible = reports::compare::gaps(&layout.columns, &layout.settings).into_iter();
     let mut lines: Vec<Line> = impossible
         .map(|(what, why)| ("warning".to_string(), Ok(format!("{what} will not run: {why}"))))
         .collect();
-    for (name, plans) in groups.map(|group| (layout.title(group), &group.plans[..])).chain(whole) {
-        lines.extend(rehearsal::rehearse(
-            &name,
-            Request {
-                plan: &plans[0],
-                text: &found.text,
-                seed: plans::drawn_seed(),
-                store,
-                progress: ProgressMode::Lines,
-                keep_data: false,
-                again: String::new(),
-                interrupt: &interrupt,
-                namespaces: None,
-                explore: None,
-                allows_repeated_failures: false,
-            },
-            &plans[1..],
-        ));
+    for (title, plans) in runs {
+        let request = Request {
+            plan: &plans[0],
+            text: &found.text,
+            seed: plans::drawn_seed(),
+            store,
+            progress: ProgressMode::Lines,
+            keep_data: false,
+            again: String::new(),
+            interrupt: &interrupt,
+            namespaces: None,
+            explore: None,
+            allows_repeated_failures: false,
+        };
+        lines.extend(rehearsal::rehearse(&title, request, &plans[1..]));
         if interrupt.is_set() {
             break;
         }
@@ -175,10 +175,11 @@ fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> 
 }
 
 /// Whether the disk of the store has space for a run of the plan.
-fn space(store: &Store, plan: &Plan) -> Result<String, String> {
+fn check_space(store: &Store, plan: &Plan) -> Result<String, String> {
     let records = volume::records_max(plan);
     let needed = records.saturating_mul(HISTORY_BYTES_PER_RECORD).saturating_add(OTHER_BYTES);
-    let disk = rustix::fs::statvfs(existing(store.root())).map_err(|error| error.to_string())?;
+    let disk =
+        rustix::fs::statvfs(existing_ancestor(store.root())).map_err(|error| error.to_string())?;
     let free = disk.f_bavail.saturating_mul(disk.f_frsize);
     let (free_mb, needed_mb) = (free >> 20, needed >> 20);
     let text = format!("{free_mb} MiB are free, and a run needs up to {needed_mb} MiB");

@@ -1,5 +1,5 @@
-//! What a connection needs before its first request: TLS, the broker's versions, and the login with
-//! SASL.
+//! Opens a connection: connects, performs the TLS handshake, asks for the broker's versions, and
+//! logs in with SASL.
 
 use super::{AdminError, Api, Connection, Versions, is_timeout_or_interruption};
 use running_time::Instant;
@@ -17,8 +17,9 @@ use wire::messages::{
 const SASL_HANDSHAKE: Api = Api::new(17, "SaslHandshake", 1, 1);
 /// Since version 1 the response has the lifetime of the session.
 const SASL_AUTHENTICATE: Api = Api::new(36, "SaslAuthenticate", 0, 1);
-/// For each step of a login. The broker has responded by then, and may ask a directory; a client
-/// with a shorter timeout would repeat the login for ever.
+/// The shortest timeout for a step of a login. The broker has already responded by then, and may
+/// have to ask a directory service; with a shorter timeout the client would repeat the login for
+/// ever.
 const LOGIN_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
 /// An older handshake is not continued: the broker may have restarted since.
@@ -42,25 +43,34 @@ impl Opener {
         address: &str,
         timeout: Duration,
     ) -> Result<(Connection, Versions), AdminError> {
-        let mut connection = self.encrypted(address, timeout)?;
-        let longer = timeout.max(LOGIN_TIMEOUT_MIN);
+        let mut connection = self.connect_and_encrypt(address, timeout)?;
+        let login_timeout = timeout.max(LOGIN_TIMEOUT_MIN);
         let has_responded = connection.stream.is_encrypted();
         let versions =
-            connection.negotiate(address, if has_responded { longer } else { timeout })?;
+            connection.negotiate(address, if has_responded { login_timeout } else { timeout })?;
         if let Some(login) = self.security.login() {
             let offered = versions.get(&SASL_AUTHENTICATE.key).map_or(0, |(_, high)| *high);
-            connection.choose_mechanism(address, longer, login.mechanism())?;
-            connection.authenticate(address, longer, offered.min(SASL_AUTHENTICATE.max), login)?;
+            connection.choose_mechanism(address, login_timeout, login.mechanism())?;
+            connection.authenticate(
+                address,
+                login_timeout,
+                offered.min(SASL_AUTHENTICATE.max),
+                login,
+            )?;
         }
         Ok((connection, versions))
     }
 
     /// A connection after TCP and, if the cluster demands it, TLS.
-    fn encrypted(&mut self, address: &str, timeout: Duration) -> Result<Connection, AdminError> {
+    fn connect_and_encrypt(
+        &mut self,
+        address: &str,
+        timeout: Duration,
+    ) -> Result<Connection, AdminError> {
         let failed = |error| handshake_error(address, timeout, &error);
         self.unfinished.retain(|_, (began, _)| began.elapsed() < HANDSHAKE_AGE_MAX);
         let earlier = self.unfinished.remove(address);
-        let is_earlier = earlier.is_some();
+        let is_resumed = earlier.is_some();
         let (began, mut connection) = match earlier {
             Some(earlier) => earlier,
             None => {
@@ -78,7 +88,7 @@ impl Opener {
                 Err(failed(error))
             }
             // The failure of an earlier attempt says nothing about the broker now.
-            Err(_) if is_earlier => self.encrypted(address, timeout),
+            Err(_) if is_resumed => self.connect_and_encrypt(address, timeout),
             Err(error) => Err(failed(error)),
         }
     }
@@ -100,6 +110,7 @@ fn dial(address: &str, timeout: Duration) -> Result<TcpStream, AdminError> {
 }
 
 impl Connection {
+    /// Whether it can still be used: `false` if its SASL session is about to expire.
     pub(super) fn has_session(&self) -> bool {
         self.replace_at.is_none_or(|at| std::time::Instant::now() < at)
     }
@@ -148,23 +159,27 @@ impl Connection {
         version: i16,
         login: &Login,
     ) -> Result<(), AdminError> {
+        // `Login::authenticate` passes on only the text of an error, so the error is kept here.
         let mut connection_error = None;
         let result = login.authenticate(host_of(address), &mut |message| {
             let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
             let response: SaslAuthenticateResponse = self
                 .exchange(address, timeout, SASL_AUTHENTICATE, version, &request)
                 .map_err(|error| connection_error.insert(during_login(error)).to_string())?;
-            // With 0 it does not expire. Apache Kafka's client renews it after 85 % of its
-            // lifetime.
-            let lifetime_ms = u32::try_from(response.session_lifetime_ms).ok().filter(|ms| *ms > 0);
-            self.replace_at = lifetime_ms
-                .map(|ms| std::time::Instant::now() + Duration::from_millis(ms.into()) * 17 / 20);
+            self.replace_at = renewal_time(response.session_lifetime_ms);
             message_of(response)
         });
         result.map_err(|reason| {
             connection_error.unwrap_or(AdminError::Login { address: address.to_string(), reason })
         })
     }
+}
+
+/// When to replace a session that begins now: after 85 % of its lifetime, as Apache Kafka's client
+/// does. `None`: it does not expire, which a lifetime of 0 means.
+fn renewal_time(lifetime_ms: i64) -> Option<std::time::Instant> {
+    let lifetime_ms = u32::try_from(lifetime_ms).ok().filter(|ms| *ms > 0)?;
+    Some(std::time::Instant::now() + Duration::from_millis(lifetime_ms.into()) * 85 / 100)
 }
 
 fn during_login(mut error: AdminError) -> AdminError {
@@ -195,6 +210,7 @@ fn handshake_error(address: &str, timeout: Duration, error: &io::Error) -> Admin
     }
 }
 
+/// The broker's next SASL message, or its error as text.
 fn message_of(response: SaslAuthenticateResponse) -> Result<Vec<u8>, String> {
     if response.error_code == 0 {
         return Ok(response.auth_bytes.to_vec());

@@ -7,7 +7,7 @@ use std::ffi::{CStr, CString, c_int};
 use std::ptr::{null, null_mut};
 use std::sync::OnceLock;
 
-/// Kerberos needs three.
+/// The most messages that the client sends in a login. Kerberos needs three.
 const STEPS_MAX: usize = 10;
 
 pub fn authenticate(service: &str, host: &str, exchange: Exchange<'_>) -> Result<(), String> {
@@ -27,8 +27,8 @@ struct Client(*mut sasl::sasl_conn_t);
 impl Client {
     fn new(service: &str, host: &str) -> Result<Client, String> {
         static INITIALISED: OnceLock<c_int> = OnceLock::new();
-        let text = |text: &str| CString::new(text).map_err(|error| error.to_string());
-        let (service, host, mut handle) = (text(service)?, text(host)?, null_mut());
+        let c_string = |text: &str| CString::new(text).map_err(|error| error.to_string());
+        let (service, host, mut handle) = (c_string(service)?, c_string(host)?, null_mut());
         // SAFETY: callbacks and addresses are optional, and the library copies both names. It
         // counts its initialisations.
         let code = unsafe {

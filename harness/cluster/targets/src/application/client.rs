@@ -55,7 +55,7 @@ impl Client {
         }
     }
 
-    /// For a file that highwater cannot interpret.
+    /// What the user can do about a file that highwater cannot interpret.
     pub fn advice(self) -> String {
         format!("name the application's log instead, with the block `{}`", self.title())
     }

@@ -71,15 +71,17 @@ impl ConsumerConfig {
             return Err("these are a producer's properties; use --producer-config".into());
         }
         Ok(ConsumerConfig {
-            auto_commit: file.flag(AUTO_COMMIT)?.unwrap_or_else(|| file.assume(AUTO_COMMIT, true)),
-            isolation: isolation(&mut file)?,
-            offset_reset: offset_reset(&mut file)?,
+            auto_commit: file
+                .take_flag(AUTO_COMMIT)?
+                .unwrap_or_else(|| file.assume(AUTO_COMMIT, true)),
+            isolation: take_isolation(&mut file)?,
+            offset_reset: take_offset_reset(&mut file)?,
             translation: file.translate(OF_CONSUMERS, "consumer")?,
         })
     }
 }
 
-fn isolation(file: &mut File) -> Result<Isolation, String> {
+fn take_isolation(file: &mut File) -> Result<Isolation, String> {
     let levels @ [committed, uncommitted] = ["read_committed", "read_uncommitted"];
     let default = if file.library == Library::Librdkafka { committed } else { uncommitted };
     let known = |value: &str| levels.into_iter().find(|level| *level == value);
@@ -88,7 +90,7 @@ fn isolation(file: &mut File) -> Result<Isolation, String> {
     Ok(if level == committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted })
 }
 
-fn offset_reset(file: &mut File) -> Result<OffsetReset, String> {
+fn take_offset_reset(file: &mut File) -> Result<OffsetReset, String> {
     let given = file.take(OFFSET_RESET, "earliest, latest or none", |value| match value {
         "earliest" | "smallest" | "beginning" => Some(OffsetReset::Earliest),
         "latest" | "largest" | "end" => Some(OffsetReset::Latest),

@@ -1,4 +1,5 @@
-//! One file of properties, from which the decisive ones are taken before the rest is translated.
+//! One file of an application's properties. The caller takes out the *decisive* ones, from which a
+//! client's promises follow, and then has the rest translated to librdkafka's names.
 
 use super::client::{Client, Property, Source};
 use super::names::{self, Library, Table};
@@ -9,14 +10,14 @@ use std::fmt;
 
 pub type JavaRelease = [u32; 3];
 
-/// What a file contains beside the decisive properties, and what it lacks of these.
+/// A file's properties other than the decisive ones, and the defaults of decisive ones it lacks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Translation {
     pub library: Library,
     pub assumed: Vec<Assumed>,
     /// The other names that the file uses for properties.
     pub aliases: BTreeMap<String, String>,
-    /// By librdkafka's names.
+    /// The translated properties, by librdkafka's names.
     pub properties: BTreeMap<String, String>,
     pub unused: Vec<Unused>,
     /// What was assumed about a framework, and the keys that it ignores.
@@ -37,7 +38,7 @@ pub struct Assumed {
 /// A property that highwater's clients do not get.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unused {
-    /// `line 7` for text that may be part of a secret.
+    /// Its name; or its place, such as `line 7`, if the name may be part of a secret.
     pub name: String,
     /// False for addresses, ids, credentials, serializers and the like.
     pub may_matter: bool,
@@ -86,7 +87,8 @@ pub(super) struct File {
     is_recognized: bool,
 }
 
-/// The error begins with the path.
+/// Reads a client's properties from a file, and passes them to `parse`. The error begins with the
+/// path.
 pub(super) fn read<T>(
     path: &str,
     client: Client,
@@ -120,7 +122,8 @@ impl File {
         }
         let names: Vec<&str> = entries.values().map(|entry| entry.name.as_str()).collect();
         let by_names = if source.is_java { Library::Java } else { Library::from_names(&names) };
-        let java = java.filter(|_| !names.iter().any(|name| names::is_only_of_librdkafka(name)));
+        let needs_librdkafka = names.iter().any(|name| names::is_only_of_librdkafka(name));
+        let java = if needs_librdkafka { None } else { java };
         let library = if java.is_some() { Library::Java } else { by_names };
         let aliased = entries.iter().filter(|(key, entry)| **key != entry.name);
         Ok(File {
@@ -160,11 +163,11 @@ impl File {
         parsed.ok_or_else(|| format!("{place}: invalid value of {name}; use {expected}"))
     }
 
-    pub(super) fn flag(&mut self, name: &str) -> Result<Option<bool>, String> {
+    pub(super) fn take_flag(&mut self, name: &str) -> Result<Option<bool>, String> {
         self.take(name, "true or false", |value| value.parse().ok())
     }
 
-    pub(super) fn number(&mut self, name: &str, least: u32) -> Result<Option<u32>, String> {
+    pub(super) fn take_number(&mut self, name: &str, least: u32) -> Result<Option<u32>, String> {
         self.take(name, &format!("{least} to {}", names::INT_MAX), |value| {
             value.parse().ok().filter(|number| (least..=names::INT_MAX).contains(number))
         })
@@ -176,26 +179,29 @@ impl File {
         value
     }
 
-    /// `client`: what the table is for.
+    /// Translates the remaining properties. `table` has librdkafka's properties for this kind of
+    /// client, and `client` is its name in the error.
     pub(super) fn translate(self, table: Table, client: &str) -> Result<Translation, String> {
         let File { library, java, entries, assumed, aliases, remarks, is_recognized } = self;
         let (mut properties, mut unused, mut native) = (BTreeMap::new(), Vec::new(), Vec::new());
         for (key, entry) in entries {
             let equivalents = library.equivalents(&key);
-            let rows = names::OF_BOTH.iter().chain(table);
-            let rows = Vec::from_iter(rows.filter(|(name, _)| equivalents.contains(name)));
-            let translated: Option<Vec<_>> = rows
+            let supported = names::OF_BOTH.iter().chain(table);
+            let supported =
+                Vec::from_iter(supported.filter(|(name, _)| equivalents.contains(name)));
+            let translated: Option<Vec<_>> = supported
                 .iter()
                 .map(|(name, values)| Some((name.to_string(), values.translate(&entry.value)?)))
                 .collect();
-            let is_native = java.is_some() && (!rows.is_empty() || names::is_tuning_of_java(&key));
+            let is_native =
+                java.is_some() && (!supported.is_empty() || names::is_tuning_of_java(&key));
             match translated {
                 Some(pairs) if !pairs.is_empty() => properties.extend(pairs),
                 _ if is_native => {}
                 _ => unused.push(entry.unused()),
             }
             if is_native {
-                let names = rows.iter().map(|(name, _)| *name);
+                let names = supported.iter().map(|(name, _)| *name);
                 let translated =
                     names.map(|name| (name.into(), properties.get(name).cloned())).collect();
                 native.push(NativeProperty { name: entry.name, value: entry.value, translated });
@@ -215,10 +221,13 @@ impl File {
 impl Property {
     fn unused(&self) -> Unused {
         let may_matter = !names::is_without_effect(&self.name);
-        // After a missing backslash, the rest of a key or a password is parsed as a name.
-        let is_name = self.name.chars().all(|c| c.is_ascii_lowercase() || ".-_4".contains(c))
-            && (self.name.contains('.') || names::SINGLE_WORDS.contains(&self.name.as_str()))
-            && (!may_matter || !self.value.trim_matches('=').is_empty());
+        // After a missing backslash, the rest of a key or a password is parsed as a name. So the
+        // name is shown only if the line looks like a property.
+        let is_plain = self.name.chars().all(|c| c.is_ascii_lowercase() || ".-_4".contains(c));
+        let is_dotted_or_known =
+            self.name.contains('.') || names::SINGLE_WORDS.contains(&self.name.as_str());
+        let has_value = !self.value.trim_matches('=').is_empty();
+        let is_name = is_plain && is_dotted_or_known && (has_value || !may_matter);
         Unused { name: if is_name { self.name.clone() } else { self.place.clone() }, may_matter }
     }
 }

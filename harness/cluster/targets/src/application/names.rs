@@ -25,11 +25,12 @@ const ONLY_LIBRDKAFKA: &str = "metadata.broker.list sasl.username sasl.password 
     socket.timeout.ms socket.keepalive.enable fetch.wait.max.ms fetch.message.max.bytes \
     enable.auto.offset.store enable.partition.eof statistics.interval.ms";
 
-/// Of `kafka.producer.Producer`, which Kafka 2.0 removed. librdkafka has most of its other names.
+/// Names that only `kafka.producer.Producer` knows, which Kafka 2.0 removed. librdkafka has most of
+/// its other names.
 const ONLY_SCALA: &str = "producer.type serializer.class key.serializer.class";
 
-/// Without an equivalent in librdkafka. Other such properties name classes that the Java driver
-/// does not have, identify one process, or may be secrets of a plug-in.
+/// Properties without an equivalent in librdkafka that the Java driver gets. Other such properties
+/// name classes that the driver does not have, identify one process, or may be a plug-in's secrets.
 const TUNING_OF_JAVA: &str = "buffer.memory max.block.ms max.poll.records default.api.timeout.ms \
     metadata.max.idle.ms metadata.recovery.* socket.connection.setup.* compression.*";
 
@@ -54,7 +55,8 @@ const FRAMEWORKS: [(&str, &str); 8] = [
     ("Debezium", "debezium.*"),
 ];
 
-/// With a prefix, these show that code stands between the file and the client.
+/// Names that are in nearly every file. With a prefix, they show that the application's code
+/// renames the properties before the client gets them.
 const OF_EVERY_FILE: &str = "bootstrap.servers key.serializer value.serializer key.deserializer \
     value.deserializer";
 
@@ -73,7 +75,9 @@ const ALIASES: [(&str, &str); 8] = [
 /// The values that librdkafka accepts.
 #[derive(Clone, Copy)]
 pub(super) enum Values {
+    /// The least and the greatest number.
     Number(u32, u32),
+    /// The words, separated by blanks.
     Word(&'static str),
     Assignors,
 }
@@ -187,7 +191,8 @@ pub(super) fn is_without_effect(name: &str) -> bool {
 }
 
 /// The decisive property that a name of a framework stands for: `spring.kafka.producer.acks`,
-/// `KAFKA_ACKS`. Of a line in another language, such as `export acks=1`, it may be in the value.
+/// `KAFKA_ACKS`. The value is searched too, because a line in another language, such as
+/// `export acks=1`, has the name there. `None` for the property's own name.
 pub(super) fn decisive_in(name: &str, value: &str) -> Option<&'static str> {
     let line = format!("{name} {value}").to_lowercase().replace(['-', '_'], ".");
     let words = line.split(|c: char| !c.is_ascii_alphanumeric() && c != '.');
@@ -205,8 +210,10 @@ fn decisive() -> impl Iterator<Item = &'static str> {
 
 /// The property that a name such as `kafka.bootstrap.servers` stands for.
 pub(super) fn prefixed(name: &str) -> Option<&'static str> {
-    let mut known = OF_EVERY_FILE.split(' ').filter(|_| !name.starts_with("confluent."));
-    known.find(|known| name.ends_with(&format!(".{known}")))
+    if name.starts_with("confluent.") {
+        return None;
+    }
+    OF_EVERY_FILE.split(' ').find(|known| name.ends_with(&format!(".{known}")))
 }
 
 pub(super) fn require_no_framework(name: &str, client: Client) -> Result<(), String> {
@@ -219,7 +226,8 @@ pub(super) fn require_no_framework(name: &str, client: Client) -> Result<(), Str
 /// resolve on this machine.
 pub(super) fn is_used(name: &str) -> bool {
     let name = Library::Unknown.equivalents(without_alias(name))[0];
-    let translated = [OF_BOTH, OF_PRODUCERS, OF_CONSUMERS].into_iter().flatten().map(|row| row.0);
+    let tables = [OF_BOTH, OF_PRODUCERS, OF_CONSUMERS];
+    let translated = tables.into_iter().flatten().map(|(known, _)| *known);
     let mut known = decisive().chain(translated).chain(["delivery.timeout.ms"]);
     name != "transactional.id" && (is_tuning_of_java(name) || known.any(|known| known == name))
 }

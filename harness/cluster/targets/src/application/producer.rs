@@ -61,39 +61,44 @@ impl ProducerConfig {
             return Err("these are a consumer's properties; use --consumer-config".into());
         }
         let is_java = file.library == Library::Java;
-        let acks = acks(&mut file)?;
-        let retries = file.number("retries", 0)?.unwrap_or_else(|| file.assume("retries", INT_MAX));
-        let in_flight = file.number(IN_FLIGHT, 1)?;
+        let acks = take_acks(&mut file)?;
+        let retries =
+            file.take_number("retries", 0)?.unwrap_or_else(|| file.assume("retries", INT_MAX));
+        let in_flight = file.take_number(IN_FLIGHT, 1)?;
         let is_transactional =
             file.take("transactional.id", "an id", |id| Some(!id.is_empty()))? == Some(true);
         let allows_idempotence = acks == Acks::All
             && retries > 0
             && in_flight.is_none_or(|requests| requests <= IDEMPOTENT_IN_FLIGHT_MAX);
-        let idempotence = idempotence(&mut file, is_transactional, allows_idempotence)?;
-        let default = if is_java || idempotence { IDEMPOTENT_IN_FLIGHT_MAX } else { 1_000_000 };
-        let in_flight = in_flight.unwrap_or_else(|| file.assume(IN_FLIGHT, default));
-        let default = if file.library == Library::Librdkafka { 300_000 } else { 120_000 };
-        let timeout = file.number(DELIVERY_TIMEOUT, 0)?;
+        let idempotence = take_idempotence(&mut file, is_transactional, allows_idempotence)?;
+        let default_in_flight =
+            if is_java || idempotence { IDEMPOTENT_IN_FLIGHT_MAX } else { 1_000_000 };
+        let in_flight = in_flight.unwrap_or_else(|| file.assume(IN_FLIGHT, default_in_flight));
+        let default_timeout_ms =
+            if file.library == Library::Librdkafka { 300_000 } else { 120_000 };
+        let delivery_timeout_ms = file
+            .take_number(DELIVERY_TIMEOUT, 0)?
+            .unwrap_or_else(|| file.assume(DELIVERY_TIMEOUT, default_timeout_ms));
         Ok(ProducerConfig {
             acks,
             idempotence,
             retries,
             in_flight,
-            delivery_timeout_ms: timeout.unwrap_or_else(|| file.assume(DELIVERY_TIMEOUT, default)),
+            delivery_timeout_ms,
             is_transactional,
             translation: file.translate(OF_PRODUCERS, "producer")?,
         })
     }
 }
 
-fn acks(file: &mut File) -> Result<Acks, String> {
+fn take_acks(file: &mut File) -> Result<Acks, String> {
     let given = file.take("acks", "0, 1 or all", |value| match value {
         "0" => Some(Acks::None),
         "1" => Some(Acks::Leader),
         "all" | "-1" => Some(Acks::All),
         _ => None,
     })?;
-    // KIP-679
+    // Before 3.0, the Java client's default was acks=1 (KIP-679).
     let is_old = file.java.is_some_and(|release| release < [3, 0, 0]);
     let needs_all = file.has("transactional.id") || file.is_true(IDEMPOTENCE);
     let default = if is_old && !needs_all { Acks::Leader } else { Acks::All };
@@ -109,11 +114,16 @@ fn is_idempotent_by_default(library: Library, java: Option<JavaRelease>) -> bool
         && java.is_none_or(|release| release > [3, 0, 0] && release != [3, 1, 0])
 }
 
-/// The Java client turns its default off, without an error, if other properties do not allow it.
-fn idempotence(file: &mut File, is_transactional: bool, is_allowed: bool) -> Result<bool, String> {
+/// Whether the producer is idempotent. The Java client turns its default off, without an error, if
+/// other properties do not allow it.
+fn take_idempotence(
+    file: &mut File,
+    is_transactional: bool,
+    is_allowed: bool,
+) -> Result<bool, String> {
     let default =
         is_transactional || (is_idempotent_by_default(file.library, file.java) && is_allowed);
-    match file.flag(IDEMPOTENCE)?.unwrap_or_else(|| file.assume(IDEMPOTENCE, default)) {
+    match file.take_flag(IDEMPOTENCE)?.unwrap_or_else(|| file.assume(IDEMPOTENCE, default)) {
         true if !is_allowed => Err(format!(
             "no producer starts with these properties; for idempotence and transactions, use \
              acks=all, retries above 0, and {IN_FLIGHT} up to {IDEMPOTENT_IN_FLIGHT_MAX}"

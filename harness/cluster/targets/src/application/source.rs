@@ -8,7 +8,8 @@ use super::{names, spring};
 use crate::properties_file::{self, Providers};
 use std::path::Path;
 
-/// `argument`: a path, after which `#a,b` selects profiles of Spring Boot.
+/// Reads a client's properties. `argument`: a path, after which `#a,b` selects profiles of Spring
+/// Boot.
 pub(super) fn read(argument: &str, client: Client) -> Result<Source, String> {
     let split = argument.rsplit_once('#').filter(|_| !Path::new(argument).exists());
     let (path, profiles) = split.map_or((argument, None), |(path, list)| (path, Some(list)));
@@ -46,7 +47,8 @@ fn parse_properties(text: &str, client: Client) -> Result<Source, String> {
                  acks=0; remove the line if the application uses the Java client or librdkafka"
             ));
         }
-        // Its default would be assumed in place of the application's value.
+        // If a variant of a known name were ignored, the default of that property would be assumed
+        // in place of the application's value.
         if let Some(meant) =
             names::prefixed(&name).or(names::decisive_in(names::without_alias(&name), &value))
         {
@@ -64,14 +66,15 @@ fn parse_properties(text: &str, client: Client) -> Result<Source, String> {
     Ok(source)
 }
 
-/// `AbstractConfig.logAll` writes every property on a line, in alphabetical order.
+/// Finds the client's block in a log. `AbstractConfig.logAll` writes every property on a line, in
+/// alphabetical order, so a complete block includes the serializer or deserializer of values.
 fn parse_log(text: &str, client: Client) -> Result<Source, String> {
     // A log in JSON has the block in one string.
     let (text, title) = (text.replace("\\n", "\n").replace("\\t", "\t"), client.title());
     let last = if client == Client::Producer { "value.serializer" } else { "value.deserializer" };
     let mut blocks = Vec::new();
     for rest in text.split(title).skip(1) {
-        let mut block = Vec::from_iter(rest.lines().skip(1).map_while(logged));
+        let mut block = Vec::from_iter(rest.lines().skip(1).map_while(parse_logged));
         let has = |name: &str| block.iter().any(|property| property.name == name);
         if let Some(name) = client.decisive().chain([last]).find(|name| !has(name)) {
             return Err(format!("a block `{title}` lacks {name}; copy all of its lines"));
@@ -99,8 +102,8 @@ fn parse_log(text: &str, client: Client) -> Result<Source, String> {
     Ok(Source { properties, is_java: true, ..Source::default() })
 }
 
-/// A line such as `app-1 | acks = -1`.
-fn logged(line: &str) -> Option<Property> {
+/// Parses a line such as `app-1 | acks = -1`.
+fn parse_logged(line: &str) -> Option<Property> {
     let (before, value) = line.split_once(" =")?;
     let name = before.split_whitespace().last()?.to_string();
     let value = value.trim().trim_matches(['[', ']']).replace("class ", "");

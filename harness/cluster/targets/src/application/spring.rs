@@ -20,7 +20,8 @@ use std::path::Path;
 /// Turns Spring's value into Kafka's. `None`: it is invalid.
 type Conversion = fn(&str) -> Option<String>;
 
-/// Spring's own keys below `spring.kafka.producer` and `spring.kafka.consumer`.
+/// Spring's own keys below `spring.kafka.producer` and `spring.kafka.consumer`, each with Kafka's
+/// name for it.
 const KEYS: [(Client, &str, &str, Conversion); 15] = [
     (Client::Producer, "acks", "acks", text),
     (Client::Producer, "batch-size", "batch.size", bytes),
@@ -112,6 +113,7 @@ fn client_properties(settings: &Document, client: Client) -> Result<Source, Stri
     Ok(source)
 }
 
+/// Refuses settings from which Spring Boot's own rules do not determine the client's properties.
 fn require_autoconfiguration(settings: &Document, client: Client) -> Result<(), String> {
     if settings.has("spring.config.import") {
         return Err(format!(
@@ -127,7 +129,8 @@ fn require_autoconfiguration(settings: &Document, client: Client) -> Result<(), 
         let is_referenced =
             settings.0.iter().any(|(_, value)| value.contains(&format!("${{{key}")));
         let is_camel_route = value.starts_with("kafka:") && value.contains('?');
-        if is_camel_route || is_decisive && canonical(key).contains("kafka") && !is_referenced {
+        let is_read_by_code = is_decisive && canonical(key).contains("kafka") && !is_referenced;
+        if is_camel_route || is_read_by_code {
             return Err(format!("only the application's code reads {key}; {}", client.advice()));
         }
     }
@@ -145,13 +148,16 @@ fn require_autoconfiguration(settings: &Document, client: Client) -> Result<(), 
     }
 }
 
+/// Collects a client's properties from Spring's settings.
 struct Reader<'a> {
     settings: &'a Document,
     source: Source,
+    /// The keys that do not reach the client.
     ignored: Vec<String>,
 }
 
 impl Reader<'_> {
+    /// Adds a default of Spring's consumer, which replaces what was added for that name before.
     fn add_default(&mut self, name: &str, value: &str) {
         let replaced = self.source.properties.extract_if(.., |property| property.name == name);
         self.ignored.extend(replaced.map(|property| property.place));
@@ -164,7 +170,7 @@ impl Reader<'_> {
         });
     }
 
-    /// Its keys reach the client as they are spelled.
+    /// Adds the map of properties below `prefix`. Its keys reach the client as they are spelled.
     fn add_map(&mut self, prefix: &str) -> Result<(), String> {
         for (key, value) in &self.settings.0 {
             let Some(name) = after(key, prefix) else { continue };
@@ -177,6 +183,8 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Adds Spring's own [`KEYS`] below `prefix`, and notes the unknown keys there and directly
+    /// below `spring.kafka`.
     fn add_keys(&mut self, prefix: &str, client: Client) -> Result<(), String> {
         let is_among = |rest, list: &str| {
             list.split(' ').chain(["properties"]).any(|known| after(rest, known).is_some())
@@ -185,15 +193,15 @@ impl Reader<'_> {
             let common = after(key, "spring.kafka").filter(|rest| !is_among(*rest, SECTIONS));
             let own = after(key, prefix);
             let Some(rest) = own.or(common) else { continue };
-            let is_row = |owner: Client, known| {
+            let is_this_key = |owner: Client, known| {
                 owner == client && own.map(canonical) == Some(canonical(known))
             };
-            match KEYS.iter().find(|(client_kind, known, ..)| is_row(*client_kind, known)) {
+            match KEYS.iter().find(|(owner, known, ..)| is_this_key(*owner, known)) {
                 // Spring Boot binds an empty value as none.
-                Some(_) if self.is_empty(value) => {}
+                Some(_) if self.resolves_to_empty(value) => {}
                 Some((_, _, name, convert)) => self.add(key, name, value, *convert)?,
                 None if is_among(rest, WITHOUT_EFFECT) || value.is_empty() => {}
-                // It would be pointless unless `@Value` reads it.
+                // Such a key would be pointless unless the application reads it with `@Value`.
                 None if names::decisive_in(key, "").is_some() => {
                     return Err(format!(
                         "Spring Boot ignores {key}, but the application's code may read it; put \
@@ -207,7 +215,9 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn is_empty(&mut self, value: &str) -> bool {
+    /// Whether the value is empty once its placeholders are replaced. If so, records what was
+    /// assumed about them.
+    fn resolves_to_empty(&mut self, value: &str) -> bool {
         let mut remarks = Vec::new();
         let is_empty = self.settings.resolve(value, &mut remarks).is_ok_and(|text| text.is_empty());
         if is_empty {
@@ -261,9 +271,10 @@ fn milliseconds(value: &str) -> Option<String> {
     scaled(value.to_lowercase().trim_start_matches("pt"), &units)
 }
 
+/// Multiplies a number such as `16KB` by the factor of its unit.
 fn scaled(value: &str, units: &[(&str, u64)]) -> Option<String> {
-    let with = |(unit, factor): &(&str, u64)| {
+    let in_unit = |(unit, factor): &(&str, u64)| {
         factor.checked_mul(value.strip_suffix(unit)?.trim().parse().ok()?)
     };
-    units.iter().find_map(with).map(|number| number.to_string())
+    units.iter().find_map(in_unit).map(|number| number.to_string())
 }

@@ -105,8 +105,8 @@ pub fn unknown_nodes(plan: &Plan, survey: &Survey) -> Option<String> {
     })
 }
 
-/// The plan's faults on nodes, by name. A node may reject one for its parameters, so each set of
-/// them is listed.
+/// The plan's faults on nodes, sorted by name. A fault is listed once for each set of parameters,
+/// because a node may reject it for its parameters.
 pub fn node_faults(plan: &Plan) -> Vec<Fault> {
     let acts_on_node = |fault: &Fault| {
         !matches!(fault.resource(), Resource::Topic | Resource::Clients | Resource::Quorum)
@@ -123,7 +123,7 @@ pub fn node_faults(plan: &Plan) -> Vec<Fault> {
 
 /// Refuses a run if one of its faults could not be injected into a node that the plan lists. The
 /// user's own commands do not run before the first fault.
-pub fn require(cluster: &External, faults: &[Fault]) -> Result<()> {
+pub fn require_reachable(cluster: &External, faults: &[Fault]) -> Result<()> {
     let mut targets = cluster.targets();
     targets.retain(|(_, target)| !target.has_own_actions());
     let problems = check(&targets, faults).into_iter();
@@ -150,9 +150,10 @@ pub fn require_possible(plan: &Plan) -> Result<()> {
         anyhow::bail!("the cluster does not report its voters");
     }
     cluster.require_safe_faults(&mut admin).map_err(Refused::could_not_run)?;
-    require(&cluster, &cluster.faults)
+    require_reachable(&cluster, &cluster.faults)
 }
 
+/// The facts that do not depend on the current brokers. `id`: that of the cluster.
 pub fn facts(plan: &Plan, id: Option<String>) -> ClusterFacts {
     ClusterFacts { id, are_clients_peers: plan.has_clients_as_peers(), ..ClusterFacts::default() }
 }
@@ -160,7 +161,10 @@ pub fn facts(plan: &Plan, id: Option<String>) -> ClusterFacts {
 impl External {
     pub(super) fn current_facts(&self) -> ClusterFacts {
         let address = |broker: &admin::Broker| (broker.id, broker.address());
-        let via = |node: String| self.entry(&node)?.1.via.map(|via| (node, via));
+        let via = |node: String| {
+            let (_, entry) = self.entry(&node)?;
+            Some((node, entry.via?))
+        };
         ClusterFacts {
             advertised: self.brokers.iter().map(address).collect(),
             vias: self.topology.nodes().into_iter().filter_map(via).collect(),
@@ -206,8 +210,8 @@ pub fn check(targets: &[(String, HookTarget)], faults: &[Fault]) -> Vec<Line> {
     })
 }
 
-/// The nodes whose faults would hit an earlier one. The user's own commands and requests are told
-/// the node, so they may be equal.
+/// An error for each node whose entry names the same process as that of an earlier node. The user's
+/// own commands and requests get the node as an argument, so they may be equal.
 fn same_processes(targets: &[(String, HookTarget)]) -> impl Iterator<Item = Line> {
     let scripted = targets.iter().enumerate().filter(|(_, (_, target))| !target.has_own_actions());
     scripted.filter_map(|(at, (node, target))| {
@@ -226,6 +230,8 @@ pub fn title(node: &str, target: &HookTarget) -> String {
     format!("{node} {}", target.host).trim_end().to_string()
 }
 
+/// Checks each fault on one node. Returns lines about its clock, about the possible faults, and
+/// about each reason why others are not possible.
 fn check_node(node: &str, target: &HookTarget, faults: &[Fault]) -> Vec<Line> {
     let name = title(node, target);
     let mut found = None;
@@ -247,22 +253,11 @@ fn check_node(node: &str, target: &HookTarget, faults: &[Fault]) -> Vec<Line> {
     }
     let mut lines = Vec::new();
     if let Some(access) = found {
-        let ahead = access.clock_ahead_s.unwrap_or_default();
-        if ahead.abs() > CLOCK_DIFFERENCE_MAX_S {
-            let direction = if ahead > 0 { "ahead of" } else { "behind" };
-            lines.push((
-                name.clone(),
-                Err(format!(
-                    "its clock is {} s {direction} this machine's; synchronise both, \
-                     for example with chrony",
-                    ahead.abs()
-                )),
-            ));
+        if let Some(why) = why_clock_differs(access.clock_ahead_s.unwrap_or_default()) {
+            lines.push((name.clone(), Err(why)));
         }
-        let faults = faults.iter().map(|fault| fault.as_str());
-        let possible =
-            faults.filter(|fault| !problems.values().flatten().any(|refused| refused == fault));
-        let mut possible: Vec<&str> = possible.collect();
+        let mut possible: Vec<&str> = faults.iter().map(|fault| fault.as_str()).collect();
+        possible.retain(|fault| !problems.values().any(|refused| refused.contains(fault)));
         possible.dedup();
         let untried = if target.has_own_actions() {
             " (`probe` only; `inject` and `heal` were not tried)"
@@ -274,12 +269,22 @@ fn check_node(node: &str, target: &HookTarget, faults: &[Fault]) -> Vec<Line> {
             Ok(format!("{}: {}{untried}", possible.join(", "), access.found)),
         ));
     }
-    let problems = problems.into_iter();
-    lines.extend(problems.map(|(why, mut faults)| {
-        faults.dedup();
+    for (why, mut refused) in problems {
+        refused.dedup();
         let advice = ADVICE.iter().find(|(part, _)| why.contains(part));
         let advice = advice.map(|(_, advice)| format!("; {advice}")).unwrap_or_default();
-        (name.clone(), Err(format!("{}: {why}{advice}", faults.join(", "))))
-    }));
+        lines.push((name.clone(), Err(format!("{}: {why}{advice}", refused.join(", ")))));
+    }
     lines
+}
+
+fn why_clock_differs(ahead_s: i64) -> Option<String> {
+    let direction = if ahead_s > 0 { "ahead of" } else { "behind" };
+    (ahead_s.abs() > CLOCK_DIFFERENCE_MAX_S).then(|| {
+        format!(
+            "its clock is {} s {direction} this machine's; synchronise both, \
+             for example with chrony",
+            ahead_s.abs()
+        )
+    })
 }

@@ -21,7 +21,7 @@ const OF_EVERY_RUN: [Api; 6] = [
 /// An API, and what needs it.
 pub type NeededApi = (Api, &'static str);
 
-/// `has_group`: the workload has a consumer group.
+/// The APIs that a run of the plan needs. `has_group`: the workload has a consumer group.
 pub fn needed(plan: &Plan, has_group: bool) -> Vec<NeededApi> {
     let mut needed: Vec<NeededApi> = OF_EVERY_RUN.map(|api| (api, "every run")).to_vec();
     if has_group {

@@ -1,5 +1,6 @@
-//! What the cluster demands of its clients: `command_config`, and over it `[target.client]` with
-//! the secrets that it refers to.
+//! Reads the properties of TLS and SASL with which clients connect to the cluster. They come from
+//! the file `command_config`, and from `[target.client]`, which overrides it and may refer to
+//! secrets.
 
 mod java;
 
@@ -13,7 +14,8 @@ use std::sync::Arc;
 
 const TOKEN: &str = "sasl.oauthbearer.token";
 
-/// The target's cluster. The error names the property and the reference, never a value.
+/// The addresses of the target's cluster, with its TLS and SASL. The error names the property and
+/// the reference, never a value.
 pub fn bootstrap(target: &Target) -> Result<Bootstrap, String> {
     let (file, table) = (target.command_config.as_deref(), &target.client);
     let mut properties = match file {
@@ -33,13 +35,14 @@ pub fn bootstrap(target: &Target) -> Result<Bootstrap, String> {
     Ok(Bootstrap::new(&target.bootstrap.join(","), security))
 }
 
+/// Resolves the secrets in `[target.client]`, except the token, and translates Java's names.
 fn read(table: &BTreeMap<String, ClientProperty>) -> Result<Properties, String> {
     let mut values = Properties::new();
     for (name, property) in table.iter().filter(|(name, _)| *name != TOKEN) {
         let value = secret::resolve(property, "").map_err(|why| format!("{name}: {why}"))?;
         values.insert(name.clone(), value);
     }
-    java::translated(values)
+    java::translate(values)
 }
 
 fn register_secrets(properties: &Properties) {

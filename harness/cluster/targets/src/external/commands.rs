@@ -20,7 +20,7 @@ pub fn place(via: &Via) -> &'static str {
     }
 }
 
-/// `None`: the fault does not work there.
+/// The commands of a fault on a node that is reached by `via`. `None`: it does not work there.
 pub fn for_fault(via: &Via, fault: FaultName) -> Option<Commands> {
     match via {
         Via::Command { inject, heal, .. } => {
@@ -55,7 +55,8 @@ pub fn for_fault(via: &Via, fault: FaultName) -> Option<Commands> {
                     inject: "tc qdisc add dev DEVICE root htb, with a class for the peers".into(),
                     undo: "tc qdisc del dev DEVICE root".into(),
                 }),
-                _ => signals(fault, &broker, &start).or_else(|| rules(fault)),
+                _ => signal_commands(fault, &broker, &start)
+                    .or_else(|| packet_filter_commands(fault)),
             }
         }
         Via::Container { container, program, .. } => {
@@ -63,7 +64,7 @@ pub fn for_fault(via: &Via, fault: FaultName) -> Option<Commands> {
                 FaultName::Kill | FaultName::CrashLoop => ("kill --signal KILL", "start"),
                 FaultName::Terminate => ("stop", "start"),
                 FaultName::Stall | FaultName::Stutter => ("pause", "unpause"),
-                _ => return rules(fault),
+                _ => return packet_filter_commands(fault),
             };
             let command_line = |command| format!("{program} {command} {container}");
             Some(Commands { inject: command_line(inject), undo: command_line(undo) })
@@ -75,8 +76,8 @@ pub fn for_fault(via: &Via, fault: FaultName) -> Option<Commands> {
                 FaultName::Terminate => {
                     Some(Commands { inject: delete, undo: "the pod's controller".into() })
                 }
-                _ => signals(fault, &format!("the broker's pid in {pod}"), &start)
-                    .or_else(|| rules(fault)),
+                _ => signal_commands(fault, &format!("the broker's pid in {pod}"), &start)
+                    .or_else(|| packet_filter_commands(fault)),
             }
         }
     }
@@ -86,8 +87,9 @@ fn request(request: &HttpRequest) -> String {
     format!("{} {}", request.method, request.url)
 }
 
-/// `broker`: its pid. `start`: what starts it again.
-fn signals(fault: FaultName, broker: &str, start: &str) -> Option<Commands> {
+/// The commands of a fault on the process. `broker` describes its pid, and `start` what starts it
+/// again.
+fn signal_commands(fault: FaultName, broker: &str, start: &str) -> Option<Commands> {
     let (signal, undo) = match fault {
         FaultName::Kill | FaultName::CrashLoop => ("KILL", start.to_string()),
         FaultName::Terminate => ("TERM", start.to_string()),
@@ -97,7 +99,7 @@ fn signals(fault: FaultName, broker: &str, start: &str) -> Option<Commands> {
     Some(Commands { inject: format!("kill -{signal} {broker}"), undo })
 }
 
-fn rules(fault: FaultName) -> Option<Commands> {
+fn packet_filter_commands(fault: FaultName) -> Option<Commands> {
     use FaultName::{Cut, Flap, Isolate, Loss, Split};
     if !matches!(fault, Cut | Isolate | Flap | Split | Loss) {
         return None;

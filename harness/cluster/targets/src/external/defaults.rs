@@ -17,15 +17,17 @@ pub fn compare(
 ) -> (Vec<String>, Option<AdminError>) {
     let mut admin = Admin::new(bootstrap, Duration::from_secs(5));
     let mut found = BTreeSet::new();
-    let asked = brokers.into_iter().try_for_each(|broker| {
-        let defaults = admin.broker_settings(broker)?;
+    for broker in brokers {
+        let defaults = match admin.broker_settings(broker) {
+            Ok(defaults) => defaults,
+            Err(error) => return (Vec::from_iter(found), Some(error)),
+        };
         found.extend(weaker(tested, model, |name| defaults.get(name)?.value.clone()));
-        Ok(())
-    });
-    (Vec::from_iter(found), asked.err())
+    }
+    (Vec::from_iter(found), None)
 }
 
-/// `default` returns a broker's setting by its name.
+/// The weaker defaults of one broker as `name=value`. `default` returns its setting by the name.
 fn weaker(
     tested: &TopicSettings,
     model: DurabilityModel,

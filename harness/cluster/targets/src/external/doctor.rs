@@ -41,7 +41,7 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
             return None;
         }
     };
-    lines.extend(connections(&plan.target.bootstrap, &bootstrap));
+    lines.extend(check_connections(&plan.target.bootstrap, &bootstrap));
     if lines.iter().all(|(_, result)| result.is_err()) {
         return None;
     }
@@ -55,7 +55,7 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
     // Clients connect to these addresses after the first request.
     let mut advertised = survey.addresses();
     advertised.retain(|address| !plan.target.bootstrap.contains(address));
-    for (address, result) in connections(&advertised, &bootstrap) {
+    for (address, result) in check_connections(&advertised, &bootstrap) {
         let advice = "the broker advertises this address; correct its advertised.listeners, \
                       or make the address reachable from here";
         lines.push((address, result.map_err(|why| format!("{why}; {advice}"))));
@@ -67,7 +67,7 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
     };
     lines.push((survey.software.clone(), nodes));
     let cluster = External::new(plan, survey, Vec::new(), true);
-    lines.push(("other runs".to_string(), other_runs(&cluster)));
+    lines.push(("other runs".to_string(), check_other_runs(&cluster)));
     let (targets, faults) = (cluster.targets(), access::node_faults(plan));
     for node in cluster.topology.nodes() {
         if !faults.is_empty() && !targets.iter().any(|(listed, _)| *listed == node) {
@@ -80,7 +80,7 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
 }
 
 /// Connects to all addresses at the same time.
-fn connections(addresses: &[String], bootstrap: &Bootstrap) -> Vec<Line> {
+fn check_connections(addresses: &[String], bootstrap: &Bootstrap) -> Vec<Line> {
     std::thread::scope(|scope| {
         let connect = |address: &String| {
             let address = address.clone();
@@ -112,9 +112,9 @@ fn connection_problem(error: AdminError) -> String {
     }
 }
 
-/// A rehearsal would delete the topics that another run has kept, or has left together with its
-/// faults.
-fn other_runs(cluster: &External) -> Result<String, String> {
+/// Checks that no other run has topics on the cluster. A rehearsal would delete those that a run
+/// has kept, or has left together with its faults.
+fn check_other_runs(cluster: &External) -> Result<String, String> {
     let mut admin = Admin::new(&cluster.bootstrap, REQUEST_TIMEOUT);
     let topics = admin.cluster(None).map_err(|error| error.to_string())?.topics;
     let is_of_run =
@@ -136,27 +136,7 @@ fn other_runs(cluster: &External) -> Result<String, String> {
 /// Another run is in progress. Every other problem is one of the lines.
 pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
     let mut lines = Vec::new();
-    let survey = Survey::from_running_nodes(plan).map(|mut survey| {
-        // The known nodes are healed in any case.
-        if let Err(error) = survey.add_brokers_with_replicas() {
-            console::note!("brokers that are down may not be healed: {error}");
-        }
-        survey
-    });
-    let survey = survey.unwrap_or_else(|error| {
-        let known = Survey::from_entries(plan);
-        let next = match known.voters.is_empty() {
-            true => {
-                "without it only the nodes are known that [[target.node]] lists by their id; \
-                 add their ids, and repeat this command"
-            }
-            false => {
-                "the nodes in [[target.node]] are healed; repeat this command to delete topics"
-            }
-        };
-        lines.push(("cluster".to_string(), Err(format!("{error:#}\n{next}"))));
-        known
-    });
+    let survey = survey_for_cleaning(plan, &mut lines);
     let cluster = External::new(plan, survey, Vec::new(), true);
     let has_responded = lines.is_empty();
     let mut lock = None;
@@ -187,10 +167,34 @@ pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
     Ok(lines)
 }
 
+/// Surveys the cluster. If that fails, adds a line, and uses the nodes that the plan lists.
+fn survey_for_cleaning(plan: &Plan, lines: &mut Vec<Line>) -> Survey {
+    match Survey::from_running_nodes(plan) {
+        Ok(mut survey) => {
+            // The known nodes are healed in any case.
+            if let Err(error) = survey.add_brokers_with_replicas() {
+                console::note!("brokers that are down may not be healed: {error}");
+            }
+            survey
+        }
+        Err(error) => {
+            let known = Survey::from_entries(plan);
+            let next = if known.voters.is_empty() {
+                "without it only the nodes are known that [[target.node]] lists by their id; \
+                 add their ids, and repeat this command"
+            } else {
+                "the nodes in [[target.node]] are healed; repeat this command to delete topics"
+            };
+            lines.push(("cluster".to_string(), Err(format!("{error:#}\n{next}"))));
+            known
+        }
+    }
+}
+
 /// The brokers that do not respond although there was nothing to heal.
 fn silent_brokers(plan: &Plan) -> Vec<Line> {
     let Ok(bootstrap) = client::bootstrap(&plan.target) else { return Vec::new() };
-    let checked = connections(&plan.target.bootstrap, &bootstrap).into_iter();
+    let checked = check_connections(&plan.target.bootstrap, &bootstrap).into_iter();
     let silent = checked.filter_map(|(address, result)| Some((address, result.err()?)));
     let advice = "no record of a fault was found for it; start or continue the broker, \
                   or repeat this command with the --store of the run that has stopped it";
@@ -260,7 +264,8 @@ impl Survey {
         self.brokers.iter().map(admin::Broker::address).collect()
     }
 
-    /// The nodes that the plan names, if the cluster does not respond.
+    /// The survey of a cluster that does not respond. The nodes that the plan lists by their id
+    /// count as its voters, because the addresses of brokers are not known.
     pub(super) fn from_entries(plan: &Plan) -> Survey {
         let ids = plan.target.node.iter().filter_map(|entry| match entry.id {
             NodeIds::One(id) => Some(id),

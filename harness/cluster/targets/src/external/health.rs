@@ -1,5 +1,5 @@
-//! No fault is injected into a cluster in which a partition, of any topic, is offline or
-//! under-replicated, or a voter is missing.
+//! Checks the health of a cluster. No fault is injected while a partition of any topic is offline
+//! or under-replicated, or a voter is missing.
 
 use super::is_ours;
 use admin::{Admin, AdminError, Topic};
@@ -7,7 +7,7 @@ use console::note;
 use running_time::Instant;
 use std::time::Duration;
 
-/// The metadata of a large cluster has megabytes.
+/// The pause between two requests. It is long, because a large cluster's metadata has megabytes.
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Waits until every replica is in sync, for at most `limit`: the cluster may recover from a
@@ -22,7 +22,7 @@ pub fn wait(
     let mut is_announced = false;
     loop {
         let topics = admin.cluster(None)?.topics;
-        let Some(problem) = problem(admin, has_voters, &topics) else { return Ok(None) };
+        let Some(problem) = why_unhealthy(admin, has_voters, &topics) else { return Ok(None) };
         if began.elapsed() >= limit || interrupted() {
             return Ok(Some(problem));
         }
@@ -35,10 +35,10 @@ pub fn wait(
     }
 }
 
-/// Why no fault may be injected into a cluster with these topics. `has_voters`: it has described
-/// its quorum before. Managed services refuse that, and the request would go to one broker after
-/// the other.
-pub fn problem(admin: &mut Admin, has_voters: bool, topics: &[Topic]) -> Option<String> {
+/// Why no fault may be injected into a cluster with these topics. The quorum is checked only with
+/// `has_voters`, which says that the cluster has described it before. Managed services refuse that
+/// request, and it would go to one broker after the other.
+pub fn why_unhealthy(admin: &mut Admin, has_voters: bool, topics: &[Topic]) -> Option<String> {
     if let Some(why) = damaged_partitions(topics) {
         return Some(why);
     }
@@ -56,7 +56,7 @@ pub fn problem(admin: &mut Admin, has_voters: bool, topics: &[Topic]) -> Option<
 }
 
 /// Why no fault may be injected if Metadata has errors instead of the replicas of these topics.
-pub fn undescribed(failed: &[String]) -> Option<String> {
+pub fn why_undescribed(failed: &[String]) -> Option<String> {
     let name = failed.iter().find(|name| !is_ours(name))?;
     Some(format!("the metadata of the topic {name} has an error, so its replicas are unknown"))
 }

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 /// The most topics that a refusal names.
 const NAMES_MAX: usize = 10;
 
-/// The topics of others that are missing in the metadata. An error: they are not known.
+/// The topics of others that are missing in the metadata. After an error, there may be any.
 pub fn find(admin: &mut Admin, brokers: &[Broker]) -> Result<Vec<String>, AdminError> {
     let has_no_authorizer = |broker: &Broker| {
         let mut settings = admin.broker_settings(broker.id).unwrap_or_default();
@@ -22,7 +22,7 @@ pub fn find(admin: &mut Admin, brokers: &[Broker]) -> Result<Vec<String>, AdminE
     if brokers.iter().all(has_no_authorizer) {
         return Ok(Vec::new());
     }
-    // Before and after, because topics may be created or deleted meanwhile.
+    // The metadata is read before and after, because topics may be created or deleted meanwhile.
     let mut visible = admin.cluster(None)?.topics;
     let mut stored = BTreeSet::new();
     for broker in brokers {
@@ -32,7 +32,8 @@ pub fn find(admin: &mut Admin, brokers: &[Broker]) -> Result<Vec<String>, AdminE
     Ok(missing(stored, &visible))
 }
 
-/// Internal topics matter only if there are topics of applications.
+/// The stored topics of others that are not visible. Internal topics matter only if there are
+/// topics of applications.
 fn missing(mut stored: BTreeSet<String>, visible: &[Topic]) -> Vec<String> {
     const INTERNAL: [&str; 3] =
         ["__consumer_offsets", "__transaction_state", "__share_group_state"];
@@ -72,13 +73,13 @@ pub fn refusal(
             )
         }
     };
-    let consent = match faults.iter().all(|fault| fault.destroys() == Destroys::Nothing) {
+    let alternative = match faults.iter().all(|fault| fault.destroys() == Destroys::Nothing) {
         true => "allow outages with unavailable = [\"*\"]",
         false => "allow outages and losses by setting `damaged` to the number of brokers",
     };
     Some(format!(
         "{problem}\na fault could make such a topic unavailable; grant the account {right}, or \
-         {consent} in the cluster's [target]"
+         {alternative} in the cluster's [target]"
     ))
 }
 

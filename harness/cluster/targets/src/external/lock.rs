@@ -12,14 +12,15 @@ use admin::{Admin, AdminError, Bootstrap, NewTopic, OffsetSpec};
 use console::note;
 use running_time::{Instant, wall_ms};
 use std::collections::BTreeMap;
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const RENEWED_EVERY: Duration = Duration::from_secs(3);
-/// Longer than the faults of most plans keep the lock's partition from its holder.
+/// A lock without a new record for this time may be taken over. The faults of most plans make the
+/// lock's partition unavailable for a shorter time.
 const EXPIRES_AFTER: Duration = Duration::from_secs(30);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often in succession the lock must be missing until it is lost: a broker may have old
@@ -29,6 +30,12 @@ const MISSING_MAX: u32 = 2;
 type TopicId = [u8; 16];
 /// From a cluster that does not report the ids of topics.
 const NO_ID: TopicId = [0; 16];
+
+/// The offset of the last renewal before there is one.
+const NO_OFFSET: i64 = -1;
+/// The offset of the last renewal after a takeover. No record follows it, so the other run's log is
+/// not taken for this one's when it has grown as long.
+const TAKEN_OVER: i64 = i64::MIN;
 
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
@@ -46,12 +53,13 @@ pub enum LockError {
 pub struct Lock {
     /// Why this run does not have it any more.
     lost: Arc<OnceLock<String>>,
+    /// The thread that renews the lock. It stops when the sender is dropped.
     renewal: Option<(Sender<()>, JoinHandle<Holder>)>,
 }
 
 impl Lock {
-    /// Waits until another run has released the lock, unless that run is alive. `planned`: the
-    /// topic of the run.
+    /// Takes the lock. If another run has it, waits until it is released or expires, and fails if
+    /// that run is alive. `planned`: the topic of the run.
     pub fn acquire(
         bootstrap: &Bootstrap,
         prefix: &str,
@@ -78,7 +86,7 @@ impl Lock {
                 {
                     if let Some(id) = wait_for_expiry(&mut admin, &name, interrupted)? {
                         match delete(&mut admin, &name, id) {
-                            // At once: a mirror's consumer has the cluster create it again.
+                            // No pause: a mirror's consumer makes the cluster create it again.
                             Ok(()) => continue,
                             Err(error) if error.is_retriable() => {}
                             Err(error) => return Err(failed(error)),
@@ -95,11 +103,12 @@ impl Lock {
             }
             std::thread::park_timeout(RETRY_INTERVAL);
         };
-        let last = Renewal { wall_ms: wall_ms(), offset: -1 };
+        let last = Renewal { wall_ms: wall_ms(), offset: NO_OFFSET };
         let holder =
             Holder { admin: Admin::new(bootstrap, REQUEST_TIMEOUT), topic: name.clone(), id, last };
         let lock = Lock::hold(holder, prefix.to_string())?;
-        // Only now, so that one of two runs that begin together sees the other.
+        // Locks with other prefixes are checked after this one exists, so that one of two runs that
+        // begin together sees the other.
         let (cluster, with_errors) = admin.cluster_and_failed_topics(None).map_err(failed)?;
         let topics = cluster.topics.into_iter().map(|topic| topic.name).chain(with_errors);
         for other in topics.filter(|other| is_lock(other) && *other != name) {
@@ -112,29 +121,8 @@ impl Lock {
         let (stop, stops) = channel();
         let lost = Arc::new(OnceLock::new());
         let reason = lost.clone();
-        let mut missing = 0;
         let thread = std::thread::Builder::new().name("lock".to_string()).spawn(move || {
-            while reason.get().is_none()
-                && stops.recv_timeout(RENEWED_EVERY) == Err(RecvTimeoutError::Timeout)
-            {
-                match holder.renew() {
-                    Ok(true) => missing = 0,
-                    Ok(false) => missing += 1,
-                    // The lock would expire during the run. After a fault, other errors may pass.
-                    Err(error @ AdminError::Broker { .. })
-                        if !error.is_retriable() && holder.last.offset < 0 =>
-                    {
-                        let why = explained(&error, &prefix);
-                        reason.get_or_init(|| {
-                            format!("cannot renew the lock {}: {why}", holder.topic)
-                        });
-                    }
-                    Err(_) => {}
-                }
-                if missing == MISSING_MAX {
-                    reason.get_or_init(|| holder.why_missing());
-                }
-            }
+            holder.keep_renewing(&stops, &reason, &prefix);
             holder
         });
         let thread =
@@ -143,7 +131,7 @@ impl Lock {
     }
 
     /// Why the run must end, if another one may use the cluster now.
-    pub fn lost(&self) -> Option<String> {
+    pub fn why_lost(&self) -> Option<String> {
         self.lost.get().cloned()
     }
 
@@ -171,7 +159,8 @@ impl Drop for Lock {
     }
 }
 
-/// The lock needs no setting. If a policy demands some, the plan's topic has to have them too.
+/// Creates the lock's topic, without settings. If a policy refuses that, the lock gets those of the
+/// plan's topic, which has to pass the same policy.
 fn create(
     admin: &mut Admin,
     name: &str,
@@ -203,7 +192,7 @@ fn delete(admin: &mut Admin, name: &str, id: TopicId) -> Result<(), AdminError> 
             result => return result,
         }
     }
-    super::delete(admin, &[name.to_string()])
+    super::delete_topics(admin, &[name.to_string()])
 }
 
 /// The run that has created the lock.
@@ -219,7 +208,7 @@ struct Holder {
 struct Renewal {
     /// The wall clock also advances while this process is stopped.
     wall_ms: i64,
-    /// -1: the lock has none yet.
+    /// The record's offset, or [`NO_OFFSET`] or [`TAKEN_OVER`].
     offset: i64,
 }
 
@@ -236,6 +225,32 @@ impl Renewal {
 }
 
 impl Holder {
+    /// Renews the lock until the sender of `stops` is dropped, or until the lock is lost. Then
+    /// `lost` has the reason.
+    fn keep_renewing(&mut self, stops: &Receiver<()>, lost: &OnceLock<String>, prefix: &str) {
+        let mut missing = 0;
+        while lost.get().is_none()
+            && stops.recv_timeout(RENEWED_EVERY) == Err(RecvTimeoutError::Timeout)
+        {
+            match self.renew() {
+                Ok(true) => missing = 0,
+                Ok(false) => missing += 1,
+                // The cluster refuses even the first record, so the lock would expire in the run.
+                Err(error @ AdminError::Broker { .. })
+                    if !error.is_retriable() && self.last.offset < 0 =>
+                {
+                    let why = explained(&error, prefix);
+                    lost.get_or_init(|| format!("cannot renew the lock {}: {why}", self.topic));
+                }
+                // A fault may cause other errors for a while.
+                Err(_) => {}
+            }
+            if missing == MISSING_MAX {
+                lost.get_or_init(|| self.why_missing());
+            }
+        }
+    }
+
     /// Appends a record to the lock; `false`: it is not this run's any more.
     fn renew(&mut self) -> Result<bool, AdminError> {
         let Some(topic) = self.admin.cluster(Some(&[&self.topic]))?.topics.pop() else {
@@ -246,13 +261,13 @@ impl Holder {
             return Ok(false);
         }
         let leader = topic.partitions.first().map_or(-1, |partition| partition.leader);
-        let offset = self.admin.append(leader, &self.topic, 1, wall_ms())?;
+        let acks = 1;
+        let offset = self.admin.append(leader, &self.topic, acks, wall_ms())?;
         let next = Renewal { wall_ms: wall_ms(), offset };
         let is_held = has_ids || self.last.is_followed_by(next);
         match is_held {
             true => self.last = next,
-            // The other run's log must not be taken for this one's when it has grown as long.
-            false => self.last.offset = i64::MIN,
+            false => self.last.offset = TAKEN_OVER,
         }
         Ok(is_held)
     }
@@ -281,8 +296,9 @@ struct Watched {
     first: Option<i64>,
 }
 
+/// What is known of the run that has a watched lock.
 #[derive(Debug, PartialEq, Eq)]
-enum Sight {
+enum Liveness {
     /// Its run may be alive.
     Unclear,
     Alive,
@@ -294,8 +310,9 @@ impl Watched {
         Watched { id, since: now, first: None }
     }
 
-    /// `records`: `None` if they could not be read.
-    fn look(&mut self, id: TopicId, records: Option<i64>, now: Instant) -> Sight {
+    /// Takes note of the lock's current id and number of records, which is `None` if it could not
+    /// be read.
+    fn observe(&mut self, id: TopicId, records: Option<i64>, now: Instant) -> Liveness {
         // Without topic ids, only its shorter log reveals a new lock.
         let is_shorter = matches!((records, self.first), (Some(end), Some(first)) if end < first);
         if id != self.id || is_shorter {
@@ -303,13 +320,13 @@ impl Watched {
             *self = Watched::new(id, now);
         }
         match (self.first, records) {
-            (Some(first), Some(records)) if records > first => return Sight::Alive,
+            (Some(first), Some(records)) if records > first => return Liveness::Alive,
             (None, Some(records)) => self.first = Some(records),
             _ => {}
         }
         match now.saturating_duration_since(self.since) >= EXPIRES_AFTER {
-            true => Sight::Expired,
-            false => Sight::Unclear,
+            true => Liveness::Expired,
+            false => Liveness::Unclear,
         }
     }
 }
@@ -351,11 +368,11 @@ fn wait_for_expiry(
         // sync.
         let records = admin.offset(leader, name, 0, OffsetSpec::LogEnd).ok().map(|(end, _)| end);
         let (id, now) = (*topic.id.as_bytes(), Instant::now());
-        match watched.get_or_insert(Watched::new(id, now)).look(id, records, now) {
-            Sight::Unclear if interrupted() => return Err(LockError::Interrupted),
-            Sight::Unclear => std::thread::park_timeout(RETRY_INTERVAL),
-            Sight::Alive => return Err(LockError::Held),
-            Sight::Expired => return Ok(Some(id)),
+        match watched.get_or_insert(Watched::new(id, now)).observe(id, records, now) {
+            Liveness::Unclear if interrupted() => return Err(LockError::Interrupted),
+            Liveness::Unclear => std::thread::park_timeout(RETRY_INTERVAL),
+            Liveness::Alive => return Err(LockError::Held),
+            Liveness::Expired => return Ok(Some(id)),
         }
     }
 }
@@ -372,8 +389,8 @@ mod tests {
         assert!(!last.is_followed_by(Renewal { wall_ms: 60_000, offset: 3 }));
         let began = Instant::now();
         let mut watched = Watched::new(NO_ID, began);
-        assert_eq!(watched.look(NO_ID, Some(100), began), Sight::Unclear);
-        assert_eq!(watched.look(NO_ID, Some(0), began + EXPIRES_AFTER), Sight::Unclear);
+        assert_eq!(watched.observe(NO_ID, Some(100), began), Liveness::Unclear);
+        assert_eq!(watched.observe(NO_ID, Some(0), began + EXPIRES_AFTER), Liveness::Unclear);
     }
 
     #[test]
@@ -387,18 +404,18 @@ mod tests {
     fn a_lock_without_new_records_expires() {
         let (id, began) = ([1; 16], Instant::now());
         let mut watched = Watched::new(id, began);
-        assert_eq!(watched.look(id, Some(100), began), Sight::Unclear);
-        assert_eq!(watched.look(id, None, began + EXPIRES_AFTER), Sight::Expired);
-        assert_eq!(watched.look(id, Some(101), began + EXPIRES_AFTER), Sight::Alive);
+        assert_eq!(watched.observe(id, Some(100), began), Liveness::Unclear);
+        assert_eq!(watched.observe(id, None, began + EXPIRES_AFTER), Liveness::Expired);
+        assert_eq!(watched.observe(id, Some(101), began + EXPIRES_AFTER), Liveness::Alive);
     }
 
     #[test]
     fn a_lock_that_another_run_has_taken_over_is_watched_anew() {
         let (expired, taken, began) = ([1; 16], [2; 16], Instant::now());
         let mut watched = Watched::new(expired, began);
-        assert_eq!(watched.look(expired, Some(100), began), Sight::Unclear);
+        assert_eq!(watched.observe(expired, Some(100), began), Liveness::Unclear);
         let later = began + EXPIRES_AFTER;
-        assert_eq!(watched.look(taken, Some(0), later), Sight::Unclear);
-        assert_eq!(watched.look(taken, Some(1), later + RENEWED_EVERY), Sight::Alive);
+        assert_eq!(watched.observe(taken, Some(0), later), Liveness::Unclear);
+        assert_eq!(watched.observe(taken, Some(1), later + RENEWED_EVERY), Liveness::Alive);
     }
 }

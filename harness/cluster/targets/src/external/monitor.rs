@@ -29,7 +29,7 @@ use running_time::{Clock, Instant};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Each list starts kubectl.
+/// The pause between two lists of the pods. Each list starts kubectl.
 const PODS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the rules need to know of the cluster.
@@ -44,11 +44,12 @@ pub struct Setup {
     pub in_isr_after_crash_ms: Option<u64>,
 }
 
-/// Its threads end soon after it is dropped.
+/// The threads that sample the cluster. They end soon after this is dropped.
 pub struct Monitor {
     shared: Shared,
-    /// Those of the brokers and of the quorum.
+    /// One thread for each broker, and one for the quorum.
     pollers: Vec<Background>,
+    /// Tests whether peers reach a broker. It returns its temporary topics that may still exist.
     prober: Background<Vec<String>>,
     pods: Option<Background>,
 }
@@ -69,7 +70,7 @@ impl Shared {
         self.began.elapsed().as_millis() as u64
     }
 
-    /// `sent`: when the request for the sample was sent.
+    /// Passes a sample to the tracker. `sent`: when the request for it was sent.
     fn record(&self, sent: Instant, sample: Sample) {
         let span = Span { from_ms: (sent - self.began).as_millis() as u64, to_ms: self.now_ms() };
         self.lock().observe(span, sample);
@@ -83,7 +84,7 @@ impl Shared {
 }
 
 impl Monitor {
-    /// `topic`: the run's own, whose replication shows the cuts.
+    /// Starts the threads. `topic`: the run's own, whose replication shows the cuts.
     pub fn start(bootstrap: &Bootstrap, topic: &NewTopic, setup: Setup) -> Monitor {
         let brokers: Vec<i32> = setup.topology.brokers.iter().map(|broker| broker.id).collect();
         let has_quorum = !setup.topology.controllers.is_empty();
@@ -115,7 +116,8 @@ impl Monitor {
         self.shared.lock().events.is_watch = true;
     }
 
-    /// Waits for the first list: a pod that is replaced before it would never count as new.
+    /// Lists the pods of these nodes from now on. It waits for the first list, because a pod that
+    /// is replaced before it would never count as new.
     pub fn watch_pods(&mut self, targets: Vec<(String, HookTarget)>) {
         self.poll_pods(move || pods::list(&targets));
     }
@@ -144,7 +146,7 @@ impl Monitor {
         self.shared.lock().collision.clone()
     }
 
-    /// Returns its temporary topics that may still exist.
+    /// Stops the threads. Returns the temporary topics that may still exist.
     pub fn stop(self) -> Vec<String> {
         drop(self.pollers);
         self.prober.stop();
@@ -167,8 +169,9 @@ impl Monitor {
         std::mem::take(&mut self.shared.lock().failed)
     }
 
-    /// Why the next fault or recipe waits. A recipe in progress does not: it would be abandoned.
-    pub fn operators_turn(&self) -> Option<String> {
+    /// Why the next fault or recipe waits for a Kubernetes operator. A recipe in progress does not
+    /// wait, because it would be abandoned.
+    pub fn why_wait_for_operator(&self) -> Option<String> {
         let is_its_turn = self.shared.lock().state.pods.is_operators_turn();
         is_its_turn.then(|| "an update may have waited for the restarted pod".into())
     }
@@ -179,7 +182,7 @@ impl Monitor {
     }
 
     /// Why no fault may begin: a broker or voter without a fault does not respond or replicate.
-    pub fn problem(&self) -> Option<String> {
+    pub fn why_no_fault_may_begin(&self) -> Option<String> {
         self.shared.lock().missing_node(self.shared.now_ms())
     }
 }

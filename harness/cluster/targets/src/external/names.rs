@@ -4,8 +4,8 @@
 
 const MARK: &str = "highwater-";
 const LOCK: &str = "highwater-lock";
-/// Of the run's number. Shorter numbers are in names that people have chosen:
-/// `highwater-2026-results`.
+/// A run's number always has this many digits. Shorter numbers are in names that people have
+/// chosen: `highwater-2026-results`.
 const RUN_DIGITS: usize = 20;
 
 /// The id of a run's group. Kafka Streams begins the names of its own topics with it.
@@ -34,7 +34,7 @@ pub fn is_ours(topic: &str) -> bool {
     is_lock(topic) || runs_in(topic).next().is_some()
 }
 
-/// The runs that a name refers to, with any prefix. That of a mirror's copy has two.
+/// The runs that a name refers to, with any prefix. The name of a mirror's copy refers to two.
 pub fn runs_in(name: &str) -> impl Iterator<Item = u64> {
     name.match_indices(MARK).filter_map(|(at, _)| run_of("", &name[at..]))
 }

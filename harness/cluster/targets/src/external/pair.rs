@@ -4,7 +4,8 @@ use super::{Survey, volume};
 use console::Refused;
 use plan::{Mirror, Plan};
 
-/// The workload's topic, the drill's, and the copies of both from the other cluster.
+/// A cluster stores at most this many times the load: in the workload's topic, in the drill's, and
+/// in the copies of both from the other cluster.
 const LOADS_MAX: u64 = 4;
 
 impl Survey {

@@ -8,12 +8,13 @@ use running_time::Instant;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// A broker may not know a new topic yet. But it also logs each request that it denies.
+/// The most attempts to read a topic's setting. One is not enough, because a broker may not know a
+/// new topic yet. There is a limit, because a broker logs each request that it denies.
 const READS_MAX: u32 = 5;
 /// The most topics that a refusal names.
 const NAMES_MAX: usize = 10;
 const TOPICS_PER_REQUEST: usize = 1_000;
-/// The pause for each request that it takes to read all settings again.
+/// The known settings stay valid for this time, multiplied by the requests that read them all.
 const PAUSE_PER_REQUEST: Duration = Duration::from_secs(1);
 
 /// Reads the `min.insync.replicas` of each topic repeatedly, because its owner may change it during
@@ -52,6 +53,8 @@ impl Placements {
         Ok(others.iter().flat_map(|topic| self.distinct_placements(topic)).collect())
     }
 
+    /// Reads the setting of these topics with `request`: those that are unknown, and the known ones
+    /// if they have expired.
     fn read(
         &mut self,
         mut names: Vec<&str>,
@@ -63,12 +66,12 @@ impl Placements {
             true => has_expired,
             false => self.unread.get(*name).is_none_or(|attempts| *attempts < READS_MAX),
         });
-        for names in names.chunks(TOPICS_PER_REQUEST) {
-            let values = match request(names) {
+        for chunk in names.chunks(TOPICS_PER_REQUEST) {
+            let values = match request(chunk) {
                 Err(AdminError::Unsupported { .. }) => BTreeMap::new(),
                 values => values?,
             };
-            for name in names {
+            for name in chunk {
                 if let Some(value) = values.get(*name).and_then(|value| value.trim().parse().ok()) {
                     self.unread.remove(*name);
                     self.min_isr.insert(name.to_string(), value);

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 /// Refuses a cluster that deletes no topics: its lock would stay for ever.
 pub(super) fn require_deletion(admin: &mut Admin, prefix: &str) -> Result<(), Refused> {
-    // No topic has the name of a group.
+    // This deletes nothing, because no topic has the name of a group.
     match admin.delete_topic(&group_of(prefix, 0)) {
         Err(error) if error.has_code("TOPIC_DELETION_DISABLED") => {
             Err(Refused::could_not_run(explained(&error, prefix)))
@@ -46,13 +46,13 @@ pub fn require_for_faults(
     };
     for fault in plan.faults() {
         if let Fault::Topic(topic_fault) = fault {
-            ask(&|admin| without_effect(admin, topic_fault, plan))
+            ask(&|admin| send_without_effect(admin, topic_fault, plan))
                 .with_context(|| format!("`{}` could not be injected", fault.as_str()))?;
         }
     }
     let has_operator = plan.time.operator.is_some_and(|reaction| reaction.0 > 0);
     if has_operator && plan.faults().any(|fault| fault.destroys() == Destroys::Disk) {
-        ask(&|admin| without_effect(admin, TopicFault::ElectUnclean, plan))
+        ask(&|admin| send_without_effect(admin, TopicFault::ElectUnclean, plan))
             .context("after a lost disk, highwater could not elect a leader for its topics")?;
     }
     let needs_voters = plan.uses_role(&Role::ControllerFollower);
@@ -72,7 +72,8 @@ pub fn require_for_faults(
     refuse_automatic_recreation(plan, cluster, &mut admin)
 }
 
-/// The Java producer always asks for a missing topic to be created, with the cluster's defaults.
+/// Refuses to delete the topic of a Java producer if the cluster creates topics automatically. That
+/// producer always asks for a missing topic to be created, with the cluster's defaults.
 fn refuse_automatic_recreation(
     plan: &Plan,
     cluster: &dyn Cluster,
@@ -97,11 +98,16 @@ fn refuse_automatic_recreation(
 }
 
 /// Sends the requests of a fault so that they leave a new topic as it is.
-fn without_effect(admin: &mut Admin, fault: TopicFault, plan: &Plan) -> Result<(), AdminError> {
+fn send_without_effect(
+    admin: &mut Admin,
+    fault: TopicFault,
+    plan: &Plan,
+) -> Result<(), AdminError> {
     let topic = plan.topic.name.as_str();
     match fault {
         TopicFault::ElectPreferred | TopicFault::ElectUnclean => {
-            admin.elect_leaders(topic, &[0], false)
+            let unclean = false;
+            admin.elect_leaders(topic, &[0], unclean)
         }
         TopicFault::ChangeConfig { key, value } => {
             admin.validate_topic_setting(topic, &key.to_string(), &value.to_string())
@@ -111,7 +117,8 @@ fn without_effect(admin: &mut Admin, fault: TopicFault, plan: &Plan) -> Result<(
         }
         TopicFault::DeleteRecords { .. } => {
             let leader = admin.first_leader(topic)?;
-            admin.delete_records(leader, topic, 0, 0).map(drop)
+            let (partition, before_offset) = (0, 0);
+            admin.delete_records(leader, topic, partition, before_offset).map(drop)
         }
         TopicFault::AddPartitions { count } => {
             admin.validate_partitions(topic, plan.topic.partitions + u32::from(count))

@@ -12,7 +12,8 @@ use plan::fault::{Fault, ProcessEffect, Resource};
 use plan::harm::Consent;
 use std::collections::BTreeMap;
 
-/// ZooKeeper may grant a shorter session than a broker has requested (`maxSessionTimeout`).
+/// The longest time that a crashed broker is assumed to stay in its ISRs. ZooKeeper may grant a
+/// shorter session than a broker has requested (`maxSessionTimeout`).
 const IN_ISR_AFTER_CRASH_MAX_MS: u64 = 2_000;
 /// The timeouts that remove a crashed broker from an ISR, with their defaults before Kafka 2.5
 /// (KIP-537), which are the lowest.
@@ -24,7 +25,7 @@ impl External {
     pub(super) fn require_safe_faults(&mut self, admin: &mut Admin) -> Result<(), String> {
         let targets = self.targets();
         self.require_confirmation(&targets)?;
-        self.require_way_back()?;
+        self.require_restartable()?;
         let has_faults = !self.faults.is_empty();
         if has_faults && !self.has_voters() {
             require_no_voters(admin)?;
@@ -33,8 +34,9 @@ impl External {
         if !has_faults {
             return Ok(());
         }
-        // With KRaft, the session is a setting of the controllers, which brokers do not report, and
-        // some implementations notice a crash at once.
+        // Only with ZooKeeper is it known how long a crashed broker stays in its ISRs. With KRaft,
+        // the session is a setting of the controllers, which brokers do not report, and some
+        // implementations notice a crash at once.
         if !self.has_voters() && admin.has_zookeeper().map_err(unknown_harm)? {
             let settings = |broker: &Broker| admin.broker_settings(broker.id).unwrap_or_default();
             self.in_isr_after_crash_ms =
@@ -49,6 +51,7 @@ impl External {
             .map_or(Ok(()), Err)
     }
 
+    /// Refuses a fault that only a probe could confirm, if a node has no probe.
     fn require_confirmation(&self, targets: &[(String, HookTarget)]) -> Result<(), String> {
         let lacks_probe = |via: &Via| {
             matches!(via, Via::Command { probe: None, .. } | Via::Http { probe: None, .. })
@@ -71,7 +74,7 @@ impl External {
         targets: &[(String, HookTarget)],
     ) -> Result<(), String> {
         let (cluster, failed) = admin.cluster_and_failed_topics(None).map_err(unknown_harm)?;
-        if let Some(why) = super::health::undescribed(&failed) {
+        if let Some(why) = super::health::why_undescribed(&failed) {
             return Err(format!("{why}; start this run when the topic can be described"));
         }
         let mut others = cluster.topics;
@@ -85,8 +88,9 @@ impl External {
         self.plan.lasting_outage(&placed, &self.topology, &reachable).map_or(Ok(()), Err)
     }
 
-    /// Over SSH, highwater can start only a systemd unit.
-    pub(super) fn require_way_back(&self) -> Result<(), String> {
+    /// Refuses a fault that ends a broker which nothing would start again. Over SSH, highwater can
+    /// start only a systemd unit.
+    pub(super) fn require_restartable(&self) -> Result<(), String> {
         let ends_process = |fault: &&Fault| {
             matches!(fault.process(), ProcessEffect::Crashes | ProcessEffect::ShutsDown)
                 || fault.resource() == Resource::Disk
@@ -119,7 +123,7 @@ impl External {
         let mut monitor = self.start_monitor();
         let mut pods = self.targets();
         pods.retain(|(_, target)| matches!(target.via, Via::Kubernetes { .. }));
-        // Only then was the access to them checked.
+        // The access to the pods was checked only if the plan has faults on nodes.
         if !pods.is_empty() && !self.faults.is_empty() {
             monitor.watch_pods(pods);
         }
@@ -147,7 +151,8 @@ fn in_isr_after_crash_ms(settings: BTreeMap<String, BrokerSetting>) -> u64 {
     timeouts_ms.into_iter().map(|ms| ms / 4).fold(IN_ISR_AFTER_CRASH_MAX_MS, u64::min)
 }
 
-/// The survey also finds no voters if its request fails. The quorum would then not be watched.
+/// Checks that the cluster really reports no voters. The survey also finds none if its request
+/// fails, and the quorum would then not be watched.
 fn require_no_voters(admin: &mut Admin) -> Result<(), String> {
     let why = match admin.quorum() {
         Ok(quorum) if !quorum.voters.is_empty() => "it did not respond at first".to_string(),

@@ -6,7 +6,7 @@ use plan::Plan;
 use reports::formatting::grouped;
 use std::time::Duration;
 
-/// More than librdkafka sends on one machine, for plans without a limit.
+/// The records per second of a plan without a limit: more than librdkafka sends on one machine.
 const RATE_MAX: u64 = 500_000;
 /// A run may fill at most this part of a broker's free space: half of it.
 const PART_MAX: u64 = 2;
@@ -38,8 +38,8 @@ pub fn text(bytes: u64) -> String {
 }
 
 /// Checks that every broker has enough space, and describes the load and the least free space. All
-/// are asked at the same time; those that do not report it count as large enough. `lower`: a
-/// setting for less load.
+/// are asked at the same time; those that do not report it count as large enough. `lower`: the
+/// setting for less load that the error suggests.
 ///
 /// # Errors
 /// The run could fill more than half of a broker's free space.
@@ -52,8 +52,9 @@ pub fn check(
     let free: Vec<Option<u64>> = std::thread::scope(|scope| {
         let ask = |broker: &Broker| {
             let address = broker.address();
-            let free = move || Admin::new(bootstrap, REQUEST_TIMEOUT).free_bytes(&address).ok()?;
-            scope.spawn(free)
+            scope.spawn(move || {
+                Admin::new(bootstrap, REQUEST_TIMEOUT).free_bytes(&address).unwrap_or(None)
+            })
         };
         let asked: Vec<_> = brokers.iter().map(ask).collect();
         asked.into_iter().map(|thread| thread.join().expect("no panic")).collect()

@@ -22,10 +22,12 @@ pub struct Watch {
     _thread: Background,
 }
 
+/// The result of the last poll.
 #[derive(Default)]
 struct Found {
-    reason: Option<String>,
-    problem: Option<String>,
+    /// Once it is set, later polls keep it.
+    why_run_must_end: Option<String>,
+    why_unrecovered: Option<String>,
     placements: Option<Vec<Placement>>,
 }
 
@@ -40,31 +42,32 @@ pub struct Watcher {
 
 impl Watch {
     pub fn start(bootstrap: &Bootstrap, mut watcher: Watcher) -> Watch {
-        let problem = Some("the cluster has not described its topics yet".to_string());
-        let found = Arc::new(Mutex::new(Found { problem, ..Found::default() }));
+        let why_unrecovered = Some("the cluster has not described its topics yet".to_string());
+        let found = Arc::new(Mutex::new(Found { why_unrecovered, ..Found::default() }));
         let (shared, mut admin) = (found.clone(), Admin::new(bootstrap, REQUEST_TIMEOUT));
         let thread = Background::spawn("other topics", move |stop| {
             let (mut outages, mut pause) = (Outages::default(), Duration::ZERO);
             while stop.sleep(pause) {
                 let began = Instant::now();
-                let now = watcher.look(&mut admin, &mut outages);
-                // The metadata of a large cluster has megabytes.
+                let latest = watcher.poll(&mut admin, &mut outages);
+                // A slow poll is repeated less often: a large cluster's metadata has megabytes.
                 pause = (10 * began.elapsed()).clamp(INTERVAL / 4, INTERVAL);
                 let mut found = shared.lock().unwrap_or_else(PoisonError::into_inner);
-                *found = Found { reason: found.reason.take().or(now.reason), ..now };
+                let why_run_must_end = found.why_run_must_end.take().or(latest.why_run_must_end);
+                *found = Found { why_run_must_end, ..latest };
             }
         });
         Watch { found, _thread: thread }
     }
 
     /// Why the run must end, if it must.
-    pub fn reason(&self) -> Option<String> {
-        self.found().reason.clone()
+    pub fn why_run_must_end(&self) -> Option<String> {
+        self.found().why_run_must_end.clone()
     }
 
     /// What has not recovered, as of a second ago.
-    pub fn problem(&self) -> Option<String> {
-        self.found().problem.clone()
+    pub fn why_unrecovered(&self) -> Option<String> {
+        self.found().why_unrecovered.clone()
     }
 
     /// The replicas of the other topics, if they were described since the last call.
@@ -78,7 +81,7 @@ impl Watch {
 }
 
 impl Watcher {
-    fn look(&mut self, admin: &mut Admin, outages: &mut Outages) -> Found {
+    fn poll(&mut self, admin: &mut Admin, outages: &mut Outages) -> Found {
         let sent = Instant::now();
         let mut found = Found::default();
         let mut cause = String::new();
@@ -87,20 +90,21 @@ impl Watcher {
                 self.monitor.record_topics(sent, &cluster.topics);
                 outages.update(&cluster.topics, &failed);
                 cluster.topics.retain(|topic| !is_ours(&topic.name));
-                found.problem = health::problem(admin, self.has_voters, &cluster.topics)
-                    .or_else(|| health::undescribed(&failed));
+                found.why_unrecovered =
+                    health::why_unhealthy(admin, self.has_voters, &cluster.topics)
+                        .or_else(|| health::why_undescribed(&failed));
                 match self.placements.describe(admin, &cluster.topics) {
                     Ok(placements) => found.placements = Some(placements),
-                    Err(error) => found.problem = Some(error.to_string()),
+                    Err(error) => found.why_unrecovered = Some(error.to_string()),
                 }
             }
             Err(error) => {
-                outages.all_begin();
-                found.problem = Some(error.to_string());
+                outages.mark_all_unavailable();
+                found.why_unrecovered = Some(error.to_string());
                 cause = format!(": {error}");
             }
         }
-        found.reason = outages.longer_than(self.limit).map(|partition| {
+        found.why_run_must_end = outages.longer_than(self.limit).map(|partition| {
             format!(
                 "{partition} of another topic has been unavailable for {} s ([limits] \
                  others_offline){cause}",
@@ -111,12 +115,13 @@ impl Watcher {
     }
 }
 
-/// The partitions of others, and since when they are unavailable.
+/// The partitions of others as `TOPIC-PARTITION`, and since when each is unavailable, if it is.
 #[derive(Default)]
 struct Outages(BTreeMap<String, Option<Instant>>);
 
 impl Outages {
-    /// `failed`: the topics that have an error instead of partitions. Their outages continue.
+    /// Applies new metadata. `failed`: the topics that have an error instead of partitions. Their
+    /// known partitions count as unavailable.
     fn update(&mut self, topics: &[admin::Topic], failed: &[String]) {
         let now = Instant::now();
         let before = std::mem::take(&mut self.0);
@@ -135,8 +140,8 @@ impl Outages {
         }
     }
 
-    /// No broker responds.
-    fn all_begin(&mut self) {
+    /// Is called when no broker responds. Outages that have begun before keep their time.
+    fn mark_all_unavailable(&mut self) {
         let now = Instant::now();
         self.0.values_mut().for_each(|since| *since = since.or(Some(now)));
     }
@@ -193,10 +198,10 @@ mod tests {
     fn without_any_broker_all_others_are_unavailable() {
         let mut outages = Outages::default();
         outages.update(&[topic(OWN, 1)], &[]);
-        outages.all_begin();
+        outages.mark_all_unavailable();
         assert_eq!(outages.longer_than(Duration::ZERO), None, "there are no others");
         outages.update(&[topic("orders", 1)], &[]);
-        outages.all_begin();
+        outages.mark_all_unavailable();
         assert_eq!(outages.longer_than(Duration::ZERO).map(String::as_str), Some("orders-0"));
     }
 }

@@ -18,7 +18,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 use std::{fs, io};
 
-/// No plan's file patterns match this name: they begin with the name of the plan's topic.
+/// The topic whose records the brokers stamp. No plan's file patterns match this name: they begin
+/// with the name of the plan's topic.
 const TOPIC: &str = "clocks-of-highwater";
 /// A later response says too little about the node's time.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -44,8 +45,10 @@ pub struct Clocks {
 struct NodeClock {
     path: PathBuf,
     file: ClockFile,
+    /// Each message makes the clock's thread ask the node for its time.
     questions: Sender<()>,
     answers: Receiver<Result<ClockReading, String>>,
+    /// A question has not been answered yet.
     is_asked: bool,
     newest: Option<ClockReading>,
 }
@@ -71,7 +74,7 @@ impl Clocks {
             fs::write(&shim, clock::SHIM)
                 .with_context(|| format!("cannot write {}", shim.display()))?;
         }
-        let clocks = nodes.into_iter().map(|(node, ask)| {
+        let clocks = nodes.into_iter().map(|(node, source)| {
             let path = dir.join(&node).join("clock");
             let file = ClockFile::create(&path)
                 .with_context(|| format!("cannot create {}", path.display()))?;
@@ -80,7 +83,7 @@ impl Clocks {
             let name = format!("clock of {node}");
             std::thread::Builder::new()
                 .name(name)
-                .spawn(move || answer_all(ask, &requested, &answer))?;
+                .spawn(move || answer_all(source, &requested, &answer))?;
             let (is_asked, newest) = (false, None);
             Ok((node, NodeClock { path, file, questions, answers, is_asked, newest }))
         });
@@ -88,7 +91,7 @@ impl Clocks {
     }
 
     /// Makes the node's process use its clock file.
-    pub fn follow(&self, node: &str, command: &mut Command) {
+    pub fn apply_to(&self, node: &str, command: &mut Command) {
         let Some(clock) = self.clocks.get(node) else { return };
         if let Some(argument) = self.argument {
             command.arg(argument).arg(&clock.path);
@@ -146,17 +149,17 @@ fn unknown(node: &str) -> io::Error {
 
 /// Asks the node once for each question. Returns when no further question can come.
 fn answer_all(
-    ask: TimeSource,
+    source: TimeSource,
     requested: &Receiver<()>,
     answer: &Sender<Result<ClockReading, String>>,
 ) {
-    let at = match ask {
+    let at = match source {
         TimeSource::Broker { at, .. } | TimeSource::Controller { at, .. } => at.to_string(),
     };
     let mut admin = Admin::plaintext(&at, TIMEOUT);
     while requested.recv().is_ok() {
         let requested_ns = clock::true_ns();
-        let node_ms = match ask {
+        let node_ms = match source {
             TimeSource::Broker { partition, .. } => admin.broker_time_ms(&at, TOPIC, partition),
             TimeSource::Controller { id, .. } => admin.controller_time_ms(&at, id),
         };

@@ -103,8 +103,8 @@ impl Cluster for Local {
         let Some(node) = self.node(node) else { return String::new() };
         let read = || -> std::io::Result<Vec<u8>> {
             let mut log = fs::File::open(node.dir.join("broker.log"))?;
-            let long = log.metadata()?.len().saturating_sub(LOG_BYTES_MAX);
-            log.seek(SeekFrom::Start(node.log_from.max(long)))?;
+            let tail_from = log.metadata()?.len().saturating_sub(LOG_BYTES_MAX);
+            log.seek(SeekFrom::Start(node.log_from.max(tail_from)))?;
             let mut text = Vec::new();
             log.read_to_end(&mut text)?;
             Ok(text)
@@ -140,7 +140,7 @@ impl Cluster for Local {
             let _ = store.delete_objects();
         }
         for node in &mut self.nodes {
-            node.end_group();
+            node.remove_control_group();
             if let Some(fuse) = &mut node.fuse {
                 fuse.stop();
             }

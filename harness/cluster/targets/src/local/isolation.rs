@@ -16,7 +16,8 @@ use std::sync::OnceLock;
 /// # Errors
 /// This machine lacks what one of the plan's faults needs. The error names these faults.
 pub fn enter(plan: &Plan) -> Result<Option<NetworkNamespaces>> {
-    // With a mirror, the proxy makes all cuts.
+    // With a mirror, cluster B and the workers have needs too. They get no network namespaces,
+    // because the proxy makes all cuts then.
     plan.clusters().skip(1).try_for_each(|(_, other)| enter(other).map(drop))?;
     if plan.target.kind == TargetKind::External {
         return Ok(None);

@@ -18,7 +18,7 @@ pub const PROXIES_MAX: u32 = 3;
 /// The proxies of a cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct ProxyLayout {
-    /// Of their random choices.
+    /// The seed of their random choices.
     pub seed: u64,
     /// Controllers have them too, and not only brokers.
     pub has_controllers: bool,
@@ -34,7 +34,7 @@ pub struct Listener {
 }
 
 impl Local {
-    /// `ports`: [`PROXIES_MAX`] for each node.
+    /// Starts the proxies of all nodes. `ports` has [`PROXIES_MAX`] free ports for each node.
     pub(super) fn start_proxies(&self, layout: ProxyLayout, ports: &[u16]) -> Result<Proxies> {
         let mut routes = Vec::new();
         for (node, ports) in self.nodes.iter().zip(ports.chunks(PROXIES_MAX as usize)) {
@@ -42,11 +42,15 @@ impl Local {
                 Some(namespaces) => Network::entered_by(namespaces.entrance(&node.member.name)?),
                 None => Network::own(),
             };
-            for ((used_by, bound), port) in self.proxied_ports(node, layout).into_iter().zip(ports)
-            {
-                let [listen, upstream] = [*port, bound].map(|port| (node.address, port).into());
-                let (node, network) = (node.member.id, network.clone());
-                routes.push(Route { node, used_by, listen, upstream, network });
+            let proxied = self.proxied_ports(node, layout);
+            for ((used_by, node_port), proxy_port) in proxied.into_iter().zip(ports) {
+                routes.push(Route {
+                    node: node.member.id,
+                    used_by,
+                    listen: (node.address, *proxy_port).into(),
+                    upstream: (node.address, node_port).into(),
+                    network: network.clone(),
+                });
             }
         }
         let (by_client_id, client_id) =
@@ -56,6 +60,7 @@ impl Local {
             .context("cannot start the nodes' proxies")
     }
 
+    /// The ports of the node's listeners that get a proxy, each with who connects to it.
     fn proxied_ports(&self, node: &Node, layout: ProxyLayout) -> Vec<(UsedBy, u16)> {
         let mut ports = match (node.roles.has_broker(), self.software.has_internal_listener()) {
             (true, true) => {

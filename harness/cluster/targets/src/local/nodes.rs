@@ -118,7 +118,7 @@ impl Nodes for Local {
             fs::create_dir_all(&directory)?;
             self.software.format_directory(&directory, node.member.id, &self.layout.cluster_id)?;
         }
-        // Otherwise a later power loss empties `meta.properties`, and the node never starts again.
+        // Without a sync, a power loss empties `meta.properties`, and the node never starts again.
         node.disk.as_ref().map_or(Ok(()), Disk::sync)
     }
 }

@@ -16,7 +16,8 @@ use std::process::Command;
 const PROVIDER: &str = "highwater";
 const PROVIDER_CLASS: &str = "org.apache.kafka.common.config.provider.EnvVarConfigProvider";
 
-/// The workers log in as the run's clients do, because that account may use the run's names.
+/// Adds the properties with which the workers connect to one cluster. They log in as the run's
+/// clients do, because that account may use the run's names.
 pub fn add(
     properties: &mut Properties,
     site: Site,
@@ -27,11 +28,13 @@ pub fn add(
     let scope = Scope::Cluster(site);
     properties.set(scope, "bootstrap.servers", bootstrap.servers());
     let mut java = bootstrap.security().java_properties();
-    // Both need classes that only highwater's own Java programs have.
+    // Access tokens and unverified certificates need classes that only highwater's own Java
+    // programs have.
     if bootstrap.security().tokens().is_some() || java.contains_key("ssl.trustmanager.algorithm") {
         return add_from_file(properties, site, given);
     }
-    // The authorities of a system would make the record with the properties too large.
+    // The certificates go into a file: a system's authorities would make the record in which
+    // MirrorMaker stores its properties too large.
     if let Some(authorities) = java.remove("ssl.truststore.certificates") {
         let path = directory.join(format!("authorities-{}.pem", site.as_str()));
         std::fs::write(&path, authorities)
@@ -42,6 +45,7 @@ pub fn add(
     Ok(())
 }
 
+/// Adds the properties of TLS and SASL that the user's `mm2.properties` has for this cluster.
 fn add_from_file(properties: &mut Properties, site: Site, given: &Given) -> Result<()> {
     let cluster = Scope::Cluster(site);
     for ((scope, name), value) in &given.security.0 {
@@ -76,7 +80,8 @@ impl Secrets {
                 || secrets::is_secret_name(name)
                 || given.private.contains(name);
             // MirrorMaker does not resolve a reference in the value of another one.
-            let is_reference = providers.iter().any(|name| value.contains(&format!("${{{name}:")));
+            let is_reference =
+                providers.iter().any(|provider| value.contains(&format!("${{{provider}:")));
             if is_secret && !is_reference {
                 secrets::register(value);
                 let variable = format!("HIGHWATER_SECRET_{}", variables.len() + 1);

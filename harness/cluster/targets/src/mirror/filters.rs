@@ -7,6 +7,7 @@ use plan::{Naming, Site};
 use regex_automata::meta::Regex;
 use regex_automata::util::syntax;
 
+/// Tries the filters on the workload's topics, and on a probe topic and a group of the run.
 pub fn remove_excluding(given: &mut Given, names: &Names<'_>) {
     if names.mirror.naming == Naming::Identity && names.sources().len() > 1 {
         given.warnings.push(
@@ -16,14 +17,16 @@ pub fn remove_excluding(given: &mut Given, names: &Names<'_>) {
         );
     }
     for source in names.sources() {
-        let own = format!("{}probe", names.stem(*source));
-        for topic in names.copied_topics(*source).iter().chain([&own]) {
+        let probe = format!("{}probe", names.stem(*source));
+        for topic in names.copied_topics(*source).iter().chain([&probe]) {
             remove_if_excluding(given, *source, "topic", topic);
         }
         remove_if_excluding(given, *source, "group", &format!("{}current", names.stem(*source)));
     }
 }
 
+/// Removes each filter of the flow from `source` that excludes `name`, or cannot be evaluated.
+/// `kind`: `topic` or `group`.
 fn remove_if_excluding(given: &mut Given, source: Site, kind: &str, name: &str) {
     for (suffix, must_match) in [("s", true), ("s.exclude", false), ("s.blacklist", false)] {
         let key = format!("{kind}{suffix}");
@@ -33,12 +36,13 @@ fn remove_if_excluding(given: &mut Given, source: Site, kind: &str, name: &str) 
                 "the mirror's filter `{key} = {patterns}` is not tested: the workers copy the \
                  run's own {kind}s instead"
             ));
-            given.properties.0.retain(|(_, name), _| *name != key);
+            given.properties.0.retain(|(_, given_key), _| *given_key != key);
         }
     }
 }
 
-/// `None`: a pattern has syntax that only Java knows, such as a lookahead.
+/// Whether one of the patterns, which commas separate, matches the whole name. `None`: a pattern
+/// has syntax that only Java knows, such as a lookahead.
 fn matches(patterns: &str, name: &str) -> Option<bool> {
     let any = Vec::from_iter(patterns.split(',').map(str::trim)).join("|");
     let ascii = syntax::Config::new().unicode(false).utf8(false);

@@ -34,14 +34,17 @@ impl Given {
             .properties
             .iter()
             .map(|(key, value)| (Scope::split_key(key, &mirror.aliases), (key, value)));
-        // In the order of the scopes: a key without a prefix replaces only those of the file.
+        // A key without a prefix replaces that name in every scope. The map puts such keys first,
+        // so that they replace only keys of the file.
         for ((scope, name), (key, value)) in BTreeMap::from_iter(planned) {
             let place = format!("[mirror.properties]: `{key}`");
             if keys::OF_THE_RUN.contains(name) || keys::SECURITY.contains(name) {
                 problems.push(format!("{place} is set by highwater; use the keys of [mirror]"));
                 continue;
             }
-            given.properties.0.retain(|(_, known), _| scope != Scope::All || known != name);
+            if scope == Scope::All {
+                given.properties.0.retain(|(_, known), _| known != name);
+            }
             problems.extend(given.add(&place, (scope, name), value, &mirror.aliases).err());
         }
         if !problems.is_empty() {
@@ -50,7 +53,7 @@ impl Given {
         Ok(given)
     }
 
-    /// Returns the problems.
+    /// Adds the properties of an `mm2.properties`. Returns the problems for which it is refused.
     fn add_file(&mut self, file: &File, mirror: &Mirror) -> Vec<String> {
         let path = &file.path;
         let aliases = &mirror.aliases;
@@ -80,7 +83,8 @@ impl Given {
                 }
                 Err(why) => problems.push(format!("{place}: {why}")),
                 Ok(value) => match why_left_out((scope, name), value, aliases) {
-                    // After a missing backslash, the rest of a password is parsed as a key.
+                    // A key without a value is not named: after a missing backslash, the rest of a
+                    // password is parsed as a key.
                     Some(why) if value.is_empty() => {
                         self.warnings.push(format!("{path}, line {line} {why}"))
                     }
@@ -94,7 +98,18 @@ impl Given {
                 },
             }
         }
-        let [a, b] = aliases;
+        problems.extend(self.check_flows(file, mirror).err());
+        // The plan has taken these over by `overrides`, and may have changed them since.
+        self.properties.0.retain(|(_, name), _| {
+            ![EXACTLY_ONCE, ISOLATION, SYNC_GROUPS].iter().any(|end| name.ends_with(end))
+        });
+        problems
+    }
+
+    /// Warns about flows that the file lacks. Fails if its flows copy records in a loop.
+    fn check_flows(&mut self, file: &File, mirror: &Mirror) -> Result<(), String> {
+        let path = &file.path;
+        let [a, b] = &mirror.aliases;
         if file.is_exactly_once(a) && !file.is_exactly_once(b) && !file.has_flow(b, a) {
             self.warnings.push(format!(
                 "{path}: `{a}.{EXACTLY_ONCE}` has no effect, because nothing is copied to {a}; \
@@ -105,16 +120,12 @@ impl Given {
             self.warnings.push(format!("{path} has no flow {b}->{a}; the run has added one"));
         }
         if mirror.naming == Naming::Identity && file.has_flow(b, a) && self.has_equal_filters() {
-            problems.push(format!(
+            return Err(format!(
                 "{path} copies the same topics in both directions under the same names, so each \
                  record loops without end; give each flow its own `topics`"
             ));
         }
-        // The plan has taken these over, and may have changed them since.
-        self.properties.0.retain(|(_, name), _| {
-            ![EXACTLY_ONCE, ISOLATION, SYNC_GROUPS].iter().any(|end| name.ends_with(end))
-        });
-        problems
+        Ok(())
     }
 
     fn has_equal_filters(&self) -> bool {
@@ -123,6 +134,8 @@ impl Given {
         })
     }
 
+    /// Adds one property, unless it names a plug-in or is in a scope in which MirrorMaker ignores
+    /// it. `place`: where the user has written it, for messages.
     fn add(
         &mut self,
         place: &str,
@@ -142,7 +155,7 @@ impl Given {
         match keys::use_of(scope, name) {
             Use::Read => {}
             Use::Ignored(proper) => {
-                return Err(format!("{place} {}", ignored(proper, name, aliases)));
+                return Err(format!("{place} {}", ignored_message(proper, name, aliases)));
             }
             Use::Unknown(meant) => {
                 let help = suggestion(meant);
@@ -164,7 +177,7 @@ fn why_left_out(
     let skips_records = name.ends_with("consumer.auto.offset.reset") && value != "earliest";
     match keys::use_of(scope, name) {
         _ if keys::PLUGINS.contains(name) => None,
-        Use::Ignored(proper) => Some(ignored(proper, name, aliases)),
+        Use::Ignored(proper) => Some(ignored_message(proper, name, aliases)),
         Use::Unknown(meant) => Some(format!("is unknown, and left out{}", suggestion(meant))),
         Use::Read => skips_records.then(|| {
             "is left out, because the run checks every record; your mirror does not copy what a \
@@ -174,7 +187,7 @@ fn why_left_out(
     }
 }
 
-fn ignored(proper: Scope, name: &str, aliases: &[String; 2]) -> String {
+fn ignored_message(proper: Scope, name: &str, aliases: &[String; 2]) -> String {
     let prefix = proper.prefix(aliases);
     format!("is silently ignored by MirrorMaker; write `{prefix}{name}`, or remove it")
 }
@@ -219,7 +232,7 @@ pub fn overrides(path: &str) -> Result<Vec<plan::Override>> {
     Ok(overrides.collect())
 }
 
-/// As keys of `[mirror]`, with their values in TOML.
+/// The settings of the flow from `a` to `b`, as keys of `[mirror]` with their values in TOML.
 fn settings_of_flow(file: &File, a: &str, b: &str) -> Result<Vec<(&'static str, String)>> {
     let path = &file.path;
     let flow = Scope::Flow(Site::A).prefix(&[a.into(), b.into()]);
@@ -272,11 +285,13 @@ impl File {
         Ok(File { path: path.to_string(), entries: entries.collect() })
     }
 
-    /// `true # why` would count as false. MirrorMaker's connectors fail on it.
+    /// Refuses a flag with text after `true`, such as `true # why`. It would count as false here,
+    /// and MirrorMaker's connectors fail on it.
     fn require_plain_flags(&self) -> Result<(), Refused> {
         for (key, (line, _)) in self.entries.iter().filter(|(key, _)| key.ends_with("enabled")) {
             let value = self.get(key);
-            if !is_true(value) && is_true(value.and_then(|text| text.get(.."true".len()))) {
+            let begins_with_true = is_true(value.and_then(|text| text.get(.."true".len())));
+            if begins_with_true && !is_true(value) {
                 return Err(Refused::usage(format!(
                     "{}, line {line}: the text after `true` is part of the value of `{key}`; move \
                      a comment to a line of its own",
@@ -288,7 +303,8 @@ impl File {
     }
 
     fn get(&self, key: &str) -> Option<&str> {
-        self.entries.get(key)?.1.as_deref().ok()
+        let (_, value) = self.entries.get(key)?;
+        value.as_deref().ok()
     }
 
     fn clusters(&self) -> Vec<&str> {

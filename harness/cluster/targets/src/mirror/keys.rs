@@ -60,7 +60,7 @@ pub const EXACTLY_ONCE: &str = "exactly.once.source.support";
 pub const SYNC_GROUPS: &str = "sync.group.offsets.enabled";
 pub const ISOLATION: &str = "consumer.isolation.level";
 
-/// Read without a prefix, or with that of a flow.
+/// The connectors' keys. They are read without a prefix, or with that of a flow.
 const OF_CONNECTORS: Set = Set("admin.timeout.ms checkpoints.topic.replication.factor \
     config.action.reload config.properties.blacklist config.properties.exclude \
     config.property.filter.class consumer.poll.timeout.ms emit.checkpoints.enabled \
@@ -74,7 +74,7 @@ const OF_CONNECTORS: Set = Set("admin.timeout.ms checkpoints.topic.replication.f
     sync.topic.configs.interval.seconds tasks.max tasks.max.enforce topics topics.blacklist \
     topics.exclude use.incremental.alter.configs add.source.alias.to.metrics");
 
-/// Read only with the prefix of the target cluster.
+/// The workers' keys that are read only with the prefix of the target cluster.
 const OF_WORKERS: Set =
     Set("client.dns.lookup client.id connect.protocol connections.max.idle.ms \
     connector.client.config.override.policy exactly.once.source.support heartbeat.interval.ms \
@@ -83,28 +83,28 @@ const OF_WORKERS: Set =
     retry.backoff.* scheduled.rebalance.max.delay.ms send.buffer.bytes session.timeout.ms \
     socket.connection.* topic.creation.enable topic.tracking.*");
 
-/// Those of the workers that are also read without a prefix.
+/// The workers' keys that are also read without a prefix.
 const OF_ALL_WORKERS: Set = Set("offset.storage.* config.storage.* status.storage.* \
     key.converter* value.converter* header.converter* task.* worker.* config.providers* plugin.*");
 
-/// Read with the prefix of a cluster or of a flow.
+/// The clients' keys. They are read with the prefix of a cluster or of a flow.
 const OF_CLIENTS: Set = Set("producer.* consumer.* admin.*");
 
-/// Read only with the prefix of a flow.
+/// The keys that are read only with the prefix of a flow.
 const OF_FLOWS: Set = Set("source.* target.* topic.creation.* transaction.boundary* \
     exactly.once.support use.defaults.from");
 
 pub const SECURITY: Set = Set("*security.protocol *ssl.* *sasl.*");
 
-/// With the user's values, the workers could reach other clusters, join or fence the user's own
-/// workers, or write to the user's topics.
+/// The keys that only highwater sets. With the user's values, the workers could reach other
+/// clusters, join or fence the user's own workers, or write to the user's topics.
 pub const OF_THE_RUN: Set = Set("clusters enabled name connector.class *bootstrap.servers \
     *cluster.alias alias *group.id *transactional.id *storage.topic replication.policy.* \
     emit.heartbeats.enabled *listeners listeners.* rest.* dedicated.mode.* *metric.reporters \
     *interceptor.classes task.assigned.*");
 
-/// With a prefix such as `producer.` or `value.converter.`, any name is passed on, also a plug-in's
-/// secret. These are known to be none.
+/// The keys that are known not to be secrets. With a prefix such as `producer.` or
+/// `value.converter.`, MirrorMaker passes on any name, also that of a plug-in's secret.
 const PUBLIC: Set = Set("*.ms *.bytes *.size *.memory *.records *acks *retries *.enable *.level \
     *.idempotence *.connection *.type *.reset *.strategy *.class *.converter *.factor *.partitions \
     *.policy *client.id *.rack *.lookup *.commit errors.* plugin.* config.providers* \
@@ -115,7 +115,7 @@ pub fn is_public(name: &str) -> bool {
     [OF_CONNECTORS, OF_WORKERS, PUBLIC].iter().any(|set| set.contains(name))
 }
 
-/// Code that may select other topics, or rename or change records.
+/// The keys that name code which may select other topics, or rename or change records.
 pub const PLUGINS: Set = Set("transforms* predicates* topic.filter.class group.filter.class \
     *forwarding.admin.class");
 
@@ -125,13 +125,14 @@ pub enum Use {
     Read,
     /// It would read the name in this other scope.
     Ignored(Scope),
-    /// With the name that was probably meant. A later release may know it.
+    /// The name is in no list, though a later release may know it. Has the name that was probably
+    /// meant.
     Unknown(Option<&'static str>),
 }
 
 pub fn use_of(scope: Scope, name: &str) -> Use {
     let source = if let Scope::Flow(source) = scope { source } else { Site::A };
-    let (is_read, proper) = if OF_CONNECTORS.contains(name) {
+    let (is_read, proper_scope) = if OF_CONNECTORS.contains(name) {
         (!matches!(scope, Scope::Cluster(_)), Scope::All)
     } else if OF_WORKERS.contains(name) {
         (matches!(scope, Scope::Cluster(_)), Scope::Cluster(other(source)))
@@ -146,5 +147,5 @@ pub fn use_of(scope: Scope, name: &str) -> Use {
         let known = OF_CONNECTORS.0.split(' ').chain(OF_WORKERS.0.split(' ')).chain([ISOLATION]);
         return Use::Unknown(plan::problem::did_you_mean(name, known));
     };
-    if is_read { Use::Read } else { Use::Ignored(proper) }
+    if is_read { Use::Read } else { Use::Ignored(proper_scope) }
 }

@@ -24,7 +24,7 @@ pub struct Links {
 }
 
 impl Links {
-    /// Faults on links need them, and so does a drill that must not kill A.
+    /// Starts the proxies if the plan has faults on links, or a drill that must not kill A.
     pub fn if_needed(
         setup: &Setup<'_>,
         mirror: &Mirror,
@@ -49,7 +49,8 @@ impl Links {
         let mut ids =
             BTreeMap::from_iter(workers.iter().map(|worker| (worker.name.clone(), worker.id)));
         let mut routes: Vec<Route> = Vec::new();
-        for (site, node) in Site::ALL.into_iter().zip(workers.len() as i32 + 1..) {
+        let first_cluster_id = workers.len() as i32 + 1;
+        for (site, node) in Site::ALL.into_iter().zip(first_cluster_id..) {
             ids.insert(site.as_str().to_string(), node);
             let cluster = setup.sites[site as usize].cluster;
             for (upstream, host) in listeners(cluster)? {
@@ -106,7 +107,9 @@ fn listeners(cluster: &dyn Cluster) -> Result<BTreeMap<SocketAddr, String>> {
         let host =
             address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
         // Clients skip a bootstrap address that they cannot resolve.
-        found.extend(address.to_socket_addrs().into_iter().flatten().map(|at| (at, host.into())));
+        if let Ok(resolved) = address.to_socket_addrs() {
+            found.extend(resolved.map(|at| (at, host.to_string())));
+        }
     }
     for broker in Admin::new(&bootstrap, REQUEST_TIMEOUT).cluster(Some(&[]))?.brokers {
         let resolved = (broker.host.as_str(), u16::try_from(broker.port)?).to_socket_addrs();
@@ -116,7 +119,7 @@ fn listeners(cluster: &dyn Cluster) -> Result<BTreeMap<SocketAddr, String>> {
     Ok(found)
 }
 
-/// Probes send ApiVersions, which needs TLS but no login.
+/// A probe's connection to a broker. Probes send ApiVersions, which needs TLS but no login.
 struct ProbeStream(security::Stream);
 
 impl Read for ProbeStream {

@@ -35,10 +35,12 @@ const REBALANCE_WITHIN: Duration = Duration::from_secs(30);
 const STABLE_AFTER: Duration = Duration::from_secs(5);
 const CAUSE_CHARS_MAX: usize = 300;
 
+/// A task or connector that has failed.
 #[derive(Clone)]
 struct Failure {
-    /// It names the task.
+    /// The line that reports the failure. It names the task.
     line: String,
+    /// The innermost cause that its stack trace has shown so far.
     cause: Option<String>,
     at: Instant,
 }
@@ -46,11 +48,11 @@ struct Failure {
 #[derive(Clone, Default)]
 pub struct State {
     pub has_started: bool,
-    /// Its tasks that copy records.
+    /// The number of the worker's tasks that copy records.
     pub source_tasks: u32,
     /// When the worker joined its group, or last started or stopped such a task.
     pub reassigned_at: Option<Instant>,
-    /// Of the tasks that are still assigned to the worker.
+    /// The failures of the tasks that are still assigned to the worker.
     failures: Vec<Failure>,
     /// The innermost cause of the last exception.
     pub exception: Option<String>,
@@ -82,37 +84,42 @@ impl State {
         None
     }
 
+    /// Applies the next line of the worker's output.
     pub fn read(&mut self, line: &str) {
-        // An entry begins with its time.
-        if line.starts_with(|c: char| c.is_ascii_digit()) {
-            let before = (self.has_started, self.source_tasks);
-            self.has_started |= line.contains(STARTED);
-            self.source_tasks += u32::from(line.contains("Starting task MirrorSourceConnector"));
-            let stopped = u32::from(line.contains("Stopping task MirrorSourceConnector"));
-            self.source_tasks = self.source_tasks.saturating_sub(stopped);
-            if (self.has_started, self.source_tasks) != before {
-                self.reassigned_at = Some(Instant::now());
-            }
-            self.is_in_failure = FAILED.iter().any(|text| line.contains(text));
-            if self.is_in_failure {
-                self.failures.push(Failure {
-                    line: line.to_string(),
-                    cause: None,
-                    at: Instant::now(),
-                });
-            } else if let Some((_, rest)) = line.split_once("Stopping task ") {
-                let task = format!("{{id={}}}", rest.split(' ').next().unwrap_or_default());
-                self.failures.retain(|failure| !failure.line.contains(&task));
-            }
-        } else if !line.starts_with('\t') && (line.contains("Exception") || line.contains("Error"))
+        let begins_with_time = line.starts_with(|c: char| c.is_ascii_digit());
+        let is_stack_frame = line.starts_with('\t');
+        if begins_with_time {
+            self.read_entry(line);
+        } else if !is_stack_frame && (line.contains("Exception") || line.contains("Error")) {
+            self.read_exception(line);
+        }
+    }
+
+    fn read_entry(&mut self, line: &str) {
+        let before = (self.has_started, self.source_tasks);
+        self.has_started |= line.contains(STARTED);
+        self.source_tasks += u32::from(line.contains("Starting task MirrorSourceConnector"));
+        let stopped = u32::from(line.contains("Stopping task MirrorSourceConnector"));
+        self.source_tasks = self.source_tasks.saturating_sub(stopped);
+        if (self.has_started, self.source_tasks) != before {
+            self.reassigned_at = Some(Instant::now());
+        }
+        self.is_in_failure = FAILED.iter().any(|text| line.contains(text));
+        if self.is_in_failure {
+            self.failures.push(Failure { line: line.to_string(), cause: None, at: Instant::now() });
+        } else if let Some((_, rest)) = line.split_once("Stopping task ") {
+            let task = format!("{{id={}}}", rest.split(' ').next().unwrap_or_default());
+            self.failures.retain(|failure| !failure.line.contains(&task));
+        }
+    }
+
+    fn read_exception(&mut self, line: &str) {
+        let cause = secrets::mask_foreign(line.trim_start_matches("Caused by: "));
+        self.exception = Some(cause.chars().take(CAUSE_CHARS_MAX).collect());
+        if self.is_in_failure
+            && let Some(failure) = self.failures.last_mut()
         {
-            let cause = secrets::mask_foreign(line.trim_start_matches("Caused by: "));
-            self.exception = Some(cause.chars().take(CAUSE_CHARS_MAX).collect());
-            if self.is_in_failure
-                && let Some(failure) = self.failures.last_mut()
-            {
-                failure.cause.clone_from(&self.exception);
-            }
+            failure.cause.clone_from(&self.exception);
         }
     }
 }

@@ -7,7 +7,7 @@ use super::keys::other;
 use crate::external::group_of;
 use plan::{Mirror, MirrorMode, Naming, Plan, Site};
 
-/// Follows the run's stem in such an alias.
+/// Such an alias consists of the run's stem, this text, and `A` or `B`.
 const OF_WORKERS: &str = "mm2-";
 
 pub struct Names<'a> {
@@ -15,8 +15,9 @@ pub struct Names<'a> {
     /// Whether every name must be one of the run.
     pub is_confined: bool,
     pub aliases: [String; 2],
-    /// Of each cluster: the beginning of the run's names, and the workload's topics.
+    /// For each cluster, the beginning of all names of its run.
     stems: [String; 2],
+    /// For each cluster, the workload's topics.
     topics: [Vec<String>; 2],
 }
 
@@ -24,7 +25,10 @@ impl<'a> Names<'a> {
     /// `runs`: the number of each cluster's run, with the topics of its workload.
     pub fn new(plan: &Plan, mirror: &'a Mirror, runs: [(u64, Vec<String>); 2]) -> Names<'a> {
         let prefixes = [&plan.target.prefix, &mirror.b.target.prefix];
-        let stems = [0, 1].map(|at| format!("{}-", group_of(prefixes[at], runs[at].0)));
+        let stems = Site::ALL.map(|site| {
+            let (run, _) = &runs[site as usize];
+            format!("{}-", group_of(prefixes[site as usize], *run))
+        });
         let is_confined = plan.has_external_site();
         let aliases = Site::ALL.map(|site| match is_confined {
             true => format!("{}{OF_WORKERS}{}", stems[other(site) as usize], site.as_str()),
@@ -54,22 +58,24 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// In Java's syntax. With the default policy it includes copies, so that it is MirrorMaker that
-    /// prevents loops.
+    /// The Java pattern of the topics that are copied from this cluster. With the default policy it
+    /// includes copies, so that it is MirrorMaker that prevents loops.
     pub fn topics_pattern(&self, source: Site) -> String {
-        let topics = self.origins(source).flat_map(|site| self.copied_topics(site));
-        let copies = self.aliases.iter().map(|alias| format!("{alias}{}", self.mirror.separator));
-        let passive = self.topics[1].iter().filter(|_| self.copied_topics(Site::B).is_empty());
-        let (copies, passive, topics) = (any_of(copies), any_of(passive), any_of(topics));
-        format!("(?!{passive}$){copies}*(?:{topics}|{})", self.own_pattern(source))
+        let copied = any_of(self.origins(source).flat_map(|site| self.copied_topics(site)));
+        let separator = &self.mirror.separator;
+        let copy_prefix = any_of(self.aliases.iter().map(|alias| format!("{alias}{separator}")));
+        let is_b_passive = self.copied_topics(Site::B).is_empty();
+        let excluded = any_of(self.topics[Site::B as usize].iter().filter(|_| is_b_passive));
+        format!("(?!{excluded}$){copy_prefix}*(?:{copied}|{})", self.own_pattern(source))
     }
 
-    /// In Java's syntax: the run's names, except those of the workers themselves.
+    /// The Java pattern of the run's names, except those of the workers themselves.
     pub fn own_pattern(&self, source: Site) -> String {
         format!("{}(?!{OF_WORKERS}).*", any_of(self.origins(source).map(|site| self.stem(site))))
     }
 
-    /// The identity policy cannot prevent loops, so its flows must have no name in common.
+    /// The clusters whose names the flow from `source` matches. With the identity policy that is
+    /// only `source`: the policy cannot prevent loops, so its flows must have no name in common.
     fn origins(&self, source: Site) -> impl Iterator<Item = Site> {
         Site::ALL
             .into_iter()
@@ -77,7 +83,8 @@ impl<'a> Names<'a> {
     }
 }
 
-/// With the identity policy, the drill's topic cannot be copied back.
+/// The clusters from which the workers copy. With the identity policy, the drill's topic cannot be
+/// copied back.
 pub fn sources(mirror: &Mirror) -> &'static [Site] {
     let copies_drill = mirror.copies_back() && mirror.naming == Naming::Default;
     if mirror.mode == MirrorMode::ActiveActive || copies_drill { &Site::ALL } else { &[Site::A] }

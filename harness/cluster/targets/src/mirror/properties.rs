@@ -1,5 +1,5 @@
-//! The workers' `mm2.properties`: defaults, over them the user's properties, and over those what
-//! confines the workers to the run.
+//! Builds the workers' `mm2.properties`. The user's properties override highwater's defaults, and
+//! the properties that confine the workers to the run override both.
 
 use super::given::{Given, PACKAGE};
 use super::keys::{EXACTLY_ONCE, ISOLATION, SYNC_GROUPS, Scope, other};
@@ -7,7 +7,7 @@ use super::names::Names;
 use plan::{MirrorMaker, Naming, Site};
 use std::collections::BTreeMap;
 
-/// MirrorMaker's own intervals are 1 to 10 minutes, longer than most runs.
+/// Defaults for short runs. MirrorMaker's own intervals are 1 to 10 minutes, longer than most runs.
 const FAST: [(&str, &str); 9] = [
     ("sync.group.offsets.interval.seconds", "1"),
     ("emit.checkpoints.interval.seconds", "1"),
@@ -20,6 +20,7 @@ const FAST: [(&str, &str); 9] = [
     // The default searches every class, which takes most of a start (KIP-898).
     ("plugin.discovery", "service_load"),
 ];
+/// The same for the workers' keys, which need the prefix of a cluster.
 const FAST_WORKERS: [(&str, &str); 6] = [
     ("offset.flush.interval.ms", "1000"),
     ("scheduled.rebalance.max.delay.ms", "0"),
@@ -30,13 +31,14 @@ const FAST_WORKERS: [(&str, &str); 6] = [
     ("producer.transaction.timeout.ms", "10000"),
     ("plugin.discovery", "service_load"),
 ];
+/// What Kafka Connect stores in its internal topics.
 const STORES: [&str; 3] = ["offset", "config", "status"];
 
 /// Values by scope and name.
 #[derive(Default)]
 pub struct Properties(pub BTreeMap<(Scope, String), String>);
 
-/// All but the connections. `brokers`: how many each cluster has.
+/// All properties except those that connect to the clusters. `brokers`: how many each cluster has.
 pub fn complete(
     given: &Given,
     names: &Names<'_>,
@@ -124,7 +126,8 @@ impl Properties {
         }
     }
 
-    /// MirrorMaker prefers `A.x` to `x`. So a given `x` also removes the default `A.x`.
+    /// Adds the user's properties. MirrorMaker prefers `A.x` to `x`, so a given `x` also removes
+    /// the default `A.x`.
     fn override_with(&mut self, given: &Properties) {
         self.0.retain(|(_, name), _| given.get(Scope::All, name).is_none());
         self.0.extend(given.0.clone());
@@ -169,7 +172,8 @@ impl Properties {
     }
 }
 
-/// For `java.util.Properties`, which reads ISO 8859-1.
+/// Escapes a text for `java.util.Properties`, which reads ISO 8859-1. `special`: further characters
+/// that need a backslash.
 fn escaped(text: &str, special: &str) -> String {
     let escape = |unit: u16| match char::from_u32(unit.into()) {
         Some(c) if c == '\\' || special.contains(c) => format!("\\{c}"),

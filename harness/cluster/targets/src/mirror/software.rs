@@ -103,6 +103,7 @@ impl Software {
         )
     }
 
+    /// Refuses a release before KIP-710. `lack`: what goes wrong with it, as the end of a sentence.
     fn require_kip_710(&self, lack: &str, alternative: &str) -> Result<()> {
         if self.distribution.release() < KIP_710 {
             let (name, (major, minor)) = (self.name(), KIP_710);
@@ -131,7 +132,7 @@ impl Software {
     /// `java`, without a main class.
     pub fn command(&self) -> Command {
         let mut java = self.distribution.client_command(self.heap_bytes, &self.classes());
-        // Otherwise only the thread ends, and the mirror stops without a message.
+        // Without this option only one thread ends, and the mirror stops without a message.
         java.arg("-XX:+ExitOnOutOfMemoryError");
         java
     }

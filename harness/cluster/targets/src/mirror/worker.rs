@@ -26,7 +26,7 @@ pub struct Worker {
     running: Option<(Child, u64)>,
     started_at: Instant,
     exit: Option<ExitStatus>,
-    /// Of the newest process.
+    /// The log of the newest process.
     log: Log,
 }
 
@@ -101,13 +101,15 @@ impl Worker {
     }
 
     /// Why the worker does not do all of its work.
-    pub fn failure(&mut self) -> Option<String> {
+    pub fn why_failed(&mut self) -> Option<String> {
         self.reap();
         let (name, log) = (&self.member.name, self.log.state());
         match self.exit {
+            // The cause may be in the output that has not been read yet.
             Some(_) if !log.is_complete => None,
             Some(status) => {
-                let cause = log.exception.filter(|_| status.code().is_some());
+                let ended_by_signal = status.code().is_none();
+                let cause = log.exception.filter(|_| !ended_by_signal);
                 let cause = cause.map(|cause| format!(": {cause}")).unwrap_or_default();
                 Some(format!("{name} exited ({status}){cause}"))
             }

@@ -135,10 +135,9 @@ impl Software for Bundled {
     }
 }
 
-/// Writes what `kafka-storage format --initial-controllers` writes, without starting a virtual
-/// machine.
+/// Writes what `kafka-storage format --initial-controllers` writes, without starting a JVM.
 fn format_voter(directory: &Path, node_id: i32, initial: &str, cluster_id: &str) -> Result<()> {
-    let voters: Option<Vec<raft::Voter>> = initial.split(',').map(voter).collect();
+    let voters: Option<Vec<raft::Voter>> = initial.split(',').map(parse_voter).collect();
     let voters = voters.with_context(|| format!("invalid voters: {initial}"))?;
     let own = voters.iter().find(|voter| voter.id == node_id).context("it is not a voter")?;
     let directory_id = own.directory_id;
@@ -155,8 +154,8 @@ fn format_voter(directory: &Path, node_id: i32, initial: &str, cluster_id: &str)
     Ok(())
 }
 
-/// `id@host:port:directory-id`
-fn voter(text: &str) -> Option<raft::Voter> {
+/// Parses `id@host:port:directory-id`.
+fn parse_voter(text: &str) -> Option<raft::Voter> {
     let (id, address) = text.split_once('@')?;
     let (address, directory_id) = address.rsplit_once(':')?;
     let (host, port) = address.rsplit_once(':')?;

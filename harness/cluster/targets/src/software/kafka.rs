@@ -23,6 +23,8 @@ pub(super) const WITHOUT_ZOOKEEPER_SINCE: (u32, u32) = (3, 3);
 /// The first release with dynamic quorums.
 const DYNAMIC_SINCE: (u32, u32) = (3, 9);
 
+const STORAGE_TOOL_HEAP_BYTES: u64 = 128 << 20;
+
 /// Configures the JMX exporter to use the bundled broker's metric names. It queries only these
 /// MBeans: Kafka has hundreds more, and each scrape would read all of them.
 const METRICS: &str = r#"lowercaseOutputName: true
@@ -131,7 +133,7 @@ impl Kafka {
             };
             let child = self
                 .distribution
-                .java_command(128 << 20, None)
+                .java_command(STORAGE_TOOL_HEAP_BYTES, None)
                 .arg("-XX:TieredStopAtLevel=1")
                 .arg("kafka.tools.StorageTool")
                 .args(["format", "--cluster-id", cluster_id, "--config"])
@@ -219,8 +221,8 @@ impl Software for Kafka {
 
     fn format(&self, nodes: &[UnformattedNode<'_>], cluster_id: &str) -> Result<()> {
         // With a static quorum the formatted directories of nodes with the same roles differ only
-        // in their ids, and each call of the tool starts a virtual machine: format the first one
-        // and copy the result. Which files there are depends on the release.
+        // in their ids, and each call of the tool starts a JVM. So the tool formats the first one,
+        // and the others are copies. Which files there are depends on the release.
         let (mut formatted, mut copied) = (Vec::new(), Vec::new());
         for (at, node) in nodes.iter().enumerate() {
             let is_alike = |other: &&UnformattedNode<'_>| {
@@ -245,9 +247,8 @@ impl Software for Kafka {
     }
 
     fn format_directory(&self, data: &Path, node_id: i32, cluster_id: &str) -> std::io::Result<()> {
-        // What the storage tool writes for a broker that joins a cluster, without starting a
-        // virtual machine. The directories of one node are made within a millisecond and need
-        // different ids.
+        // Writes what the storage tool writes for a broker that joins a cluster, without starting a
+        // JVM. The directories of one node are made within a millisecond and need different ids.
         static MADE: AtomicU64 = AtomicU64::new(0);
         let seed = (node_id as u64) << 32 | MADE.fetch_add(1, Ordering::Relaxed);
         let directory_id = super::cluster_id(seed, running_time::wall_ms());

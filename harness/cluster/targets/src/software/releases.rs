@@ -19,14 +19,16 @@ macro_rules! scripts {
     };
 }
 
-/// The first one calls the others.
+/// The name and text of each script that fetches a release. The first one calls the others.
 const SCRIPTS: [(&str, &str); 4] =
     scripts!["get-kafka.sh" "write-kafka-tools.sh" "get-metrics-agent.sh" "share-classes.sh"];
-/// Is created last. The directory cannot be renamed instead: its class archive names its path.
+/// The file that marks a release as complete. Renaming a finished directory would not work instead,
+/// because its class archive contains its path.
 const COMPLETE: &str = "complete";
+/// A line of progress is shown after this many downloads.
 const DOWNLOADS_PER_LINE: u32 = 20;
 
-/// For plans that need a release and name none.
+/// The release for plans that need one and name none.
 pub const DEFAULT: &str = "4.3.1";
 
 /// What is fetched of a release.
@@ -85,7 +87,7 @@ impl Release {
         &self.home
     }
 
-    /// Does nothing if the cache has the release.
+    /// Fetches the release, unless the cache has it.
     ///
     /// # Errors
     /// The cache cannot be written, or `get-kafka.sh` fails.
@@ -119,11 +121,13 @@ impl Release {
             let _ = fs::remove_dir_all(&self.home);
             return Err(error);
         }
-        self.complete(&work).with_context(unwritable)
+        self.mark_complete(&work).with_context(unwritable)
     }
 
-    /// One lock for all releases: they share Maven's local repository, which has none before 3.9.
+    /// Takes the one lock for all releases. They share Maven's local repository, which has no lock
+    /// of its own before Maven 3.9.
     fn lock(&self, show: &dyn Fn(&str)) -> io::Result<File> {
+        // From `highwater/PART/VERSION` to `highwater/kafka`.
         let directory = self.home.with_file_name("").with_file_name(Part::KAFKA.name);
         fs::create_dir_all(&directory)?;
         let path = directory.join("lock");
@@ -152,8 +156,9 @@ impl Release {
 
     fn run_script(&self, work: &Path, lock: &File, show: &dyn Fn(&str)) -> Result<()> {
         let (output, writer) = io::pipe()?;
+        let (main_script, _) = SCRIPTS[0];
         let mut script = Command::new("bash")
-            .arg(SCRIPTS[0].0)
+            .arg(main_script)
             .arg(&self.home)
             .arg(&self.version)
             .arg(self.part.name)
@@ -168,19 +173,20 @@ impl Release {
         let messages = follow(BufReader::new(output), show);
         let status = script.wait()?;
         if !status.success() {
-            bail!("{}", failure(&messages).unwrap_or_else(|| format!("get-kafka.sh: {status}")));
+            bail!("{}", why_failed(&messages).unwrap_or_else(|| format!("get-kafka.sh: {status}")));
         }
         Ok(())
     }
 
-    fn complete(&self, work: &Path) -> io::Result<()> {
+    fn mark_complete(&self, work: &Path) -> io::Result<()> {
         fs::remove_dir_all(work)?;
         sync_tree(&self.home)?;
         fs::write(self.home.join(COMPLETE), "")
     }
 }
 
-/// The version becomes a part of a path and of Maven's project file.
+/// Accepts only three plain numbers, from 3.3.0 on. The version becomes a part of a path and of
+/// Maven's project file.
 pub(crate) fn check_version(version: &str) -> Result<(), String> {
     let number = |part: &str| part.parse::<u32>().ok().filter(|number| number.to_string() == part);
     let (major, minor) = WITHOUT_ZOOKEEPER_SINCE;
@@ -216,7 +222,7 @@ fn follow(output: impl BufRead, show: &dyn Fn(&str)) -> Vec<String> {
 }
 
 /// Why the script failed, and what to do. `None`: it printed no reason.
-fn failure(messages: &[String]) -> Option<String> {
+fn why_failed(messages: &[String]) -> Option<String> {
     let errors = messages.iter().filter_map(|line| Some(line.split_once("[ERROR]")?.1.trim()));
     // General advice follows an empty line.
     let errors = Vec::from_iter(errors.take_while(|error| !error.is_empty())).join(" ");

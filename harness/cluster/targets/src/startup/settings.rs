@@ -19,7 +19,7 @@ pub fn read_back(
     let (mut reported, mut warnings) = (Vec::new(), Vec::new());
     for broker in requested {
         let first = admin.broker_settings(broker.id);
-        // The first request of a kind may take a virtual machine seconds.
+        // The first request of a kind may take a JVM seconds.
         let settings = match first {
             Err(error) if error.is_retriable() => admin.broker_settings(broker.id),
             other => other,

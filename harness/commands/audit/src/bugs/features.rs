@@ -5,9 +5,11 @@ use crate::snapshot::{Broker, Quorum, Snapshot, Topic};
 use known_bugs::Feature;
 use targets::application::Library;
 
-/// The topics that use the feature; none if it is not one of topics, or if they may be hidden.
-/// `None`: the cluster is known not to use it.
-pub(super) fn users(
+/// The topics that are known to use the feature. `None`: the cluster is known not to use it.
+///
+/// The list is empty if the feature is not a setting of topics, or if only topics that the audit
+/// could not read may use it.
+pub(super) fn topics_using(
     feature: Feature,
     snapshot: &Snapshot,
     question: &Question,
@@ -46,7 +48,8 @@ pub(super) fn users(
     is_used.then(Vec::new)
 }
 
-/// The topic's own value, or else that of each broker for `default`.
+/// The topic's own value of the setting `name`, or else each broker's value of the setting
+/// `default`.
 fn values<'a>(topic: &'a Topic, name: &str, default: &str, snapshot: &'a Snapshot) -> Vec<&'a str> {
     match topic.config.as_ref().and_then(|config| config.own.get(name)) {
         Some(value) => vec![value],
@@ -66,7 +69,8 @@ fn is_tiered(topic: &Topic, _: &Snapshot) -> bool {
 
 fn is_tiered_with_size_limit(topic: &Topic, snapshot: &Snapshot) -> bool {
     let limits = values(topic, "retention.bytes", "log.retention.bytes", snapshot);
-    is_tiered(topic, snapshot) && limits.iter().any(|limit| !limit.trim().starts_with('-'))
+    let is_unlimited = |limit: &str| limit.trim().starts_with('-');
+    is_tiered(topic, snapshot) && limits.iter().any(|limit| !is_unlimited(limit))
 }
 
 fn may_have_several_directories(broker: &Broker) -> bool {
@@ -74,7 +78,8 @@ fn may_have_several_directories(broker: &Broker) -> bool {
     broker.settings.is_none() || directories.is_some_and(|directories| directories.contains(','))
 }
 
-/// The checkpoints are on the target cluster, and by default the offset syncs on the source.
+/// Whether it is an internal topic of MirrorMaker. Its checkpoints are on the target cluster, and
+/// by default its offset syncs (`mm2-…`) are on the source.
 fn is_mirror_maker_topic(topic: &str) -> bool {
     topic.ends_with("internal") && (topic.contains("checkpoints") || topic.starts_with("mm2-"))
 }

@@ -15,13 +15,15 @@ const BUNDLED_BROKER_PREFIX: &str = "highwater.";
 const WITHOUT_ZOOKEEPER_SINCE: Release = Release([4, 0, 0]);
 
 pub(super) enum Releases {
+    /// The value of `--release`.
     Stated(Release),
-    /// Those of all live brokers, which differ during an upgrade. It is not empty.
+    /// The minor releases of all live brokers, which differ during an upgrade. It is not empty.
     Reported(BTreeSet<Minor>),
     /// The brokers use ZooKeeper, and report no level.
     WithZooKeeper,
     /// Some broker reports a level above those of the catalogue.
     Newer,
+    /// A request for the brokers' features has failed.
     Unread,
     /// The brokers report no features. They are other software, or a proxy hides the features.
     Unidentified,
@@ -45,13 +47,16 @@ impl Releases {
                 _ => Releases::Unidentified,
             };
         };
-        // A broker with unstable features reports a level between those of two releases.
-        let minor = |level| MINORS.into_iter().rfind(|minor| minor.metadata_level <= Some(level));
-        let highest = MINORS[MINORS.len() - 1].metadata_level;
-        if levels.iter().any(|level| Some(*level) > highest) {
+        let highest = MINORS[MINORS.len() - 1].metadata_level.expect("the newest release has one");
+        if levels.iter().any(|level| *level > highest) {
             return Releases::Newer;
         }
-        Releases::Reported(levels.into_iter().filter_map(minor).collect())
+        // A broker with unstable features reports a level between those of two releases.
+        let minor_of = |level: i16| {
+            let is_reached = |minor: &Minor| minor.metadata_level.is_none_or(|own| own <= level);
+            MINORS.into_iter().rfind(is_reached)
+        };
+        Releases::Reported(levels.into_iter().filter_map(minor_of).collect())
     }
 
     pub fn check(&self, stated: Release) -> Result<(), String> {
@@ -84,7 +89,7 @@ impl Releases {
         }
     }
 
-    /// `None`: none of the releases has this bug of a broker.
+    /// How certain it is that the brokers have this bug. `None`: none of the releases has it.
     pub fn certainty_of(&self, bug: &Bug) -> Option<Certainty> {
         if !self.candidates().into_iter().any(|release| bug.can_affect(release)) {
             return None;

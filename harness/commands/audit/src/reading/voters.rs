@@ -12,13 +12,14 @@ pub fn confirm(
     mut first: QuorumState,
     mut describe_again: impl FnMut() -> Result<QuorumState, AdminError>,
 ) -> Result<QuorumState, AdminError> {
-    if first.voters.len() < 2 || first.leader_time_ms() < 0 {
+    let reports_fetches = first.leader_time_ms() >= 0;
+    if first.voters.len() < 2 || !reports_fetches {
         return Ok(first);
     }
     let mut latest = first.clone();
     for _ in 0..DESCRIPTIONS_MAX {
         latest = describe_again()?;
-        // Another leader has another clock.
+        // A new leader has another clock, so the comparison starts again.
         if latest.epoch != first.epoch {
             first = latest.clone();
         }

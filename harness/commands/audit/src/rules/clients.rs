@@ -16,15 +16,15 @@ pub(super) fn risks<'a>(application: &Application, model: DurabilityModel) -> Ve
     };
     if let Some((file, producer)) = &application.producer {
         let (acks, translation) = (producer.acks, &producer.translation);
-        let all = translation.line("acks", "all");
-        if acks == Acks::None || acks == Acks::Leader && model != DurabilityModel::SharedStorage {
+        let acks_all = translation.line("acks", "all");
+        if acks == Acks::None || (acks == Acks::Leader && model != DurabilityModel::SharedStorage) {
             let cause = translation.line("acks", acks.as_str()) + &translation.caveat("acks");
-            add(Rule::ProducerAcks, file, &cause, &all, Ok(Twin::leader_crash(acks)));
+            add(Rule::ProducerAcks, file, &cause, &acks_all, Ok(Twin::leader_crash(acks)));
         }
         if acks != Acks::None && !producer.idempotence && producer.retries > 0 {
             let in_flight = translation.line("max.in.flight.requests.per.connection", "5");
             let idempotence = translation.line("enable.idempotence", "true");
-            let fix = format!("{idempotence}, {all} and at most {in_flight}");
+            let fix = format!("{idempotence}, {acks_all} and at most {in_flight}");
             let cause =
                 format!("retries without idempotence{}", translation.caveat("enable.idempotence"));
             let twin = Ok(Twin::lost_responses(acks));

@@ -41,11 +41,11 @@ pub(crate) fn risks<'a>(snapshot: &'a Snapshot, source: &'a Source) -> Vec<Risk<
     groups.into_values().chain(missing(snapshot, source)).collect()
 }
 
-/// What could not be compared.
+/// The copies that could not be compared with their source, and why.
 pub(crate) fn gap(snapshot: &Snapshot, source: &Source) -> Option<Named> {
-    let named = |text: &str, names| Some(Named { text: text.into(), names });
+    let gap_of = |text: &str, names| Some(Named { text: text.into(), names });
     if snapshot.cluster == source.snapshot.cluster {
-        return named("it is the audited cluster itself", vec!["the source".into()]);
+        return gap_of("it is the audited cluster itself", vec!["the source".into()]);
     }
     let pairs = pairs(snapshot, source);
     let unread = pairs.iter().filter(|(copy, original)| {
@@ -58,15 +58,15 @@ pub(crate) fn gap(snapshot: &Snapshot, source: &Source) -> Option<Named> {
     });
     let copies = unread.map(|(copy, _)| *copy).chain(with_hidden_source);
     let names: Vec<String> = copies.map(|copy| copy.name.clone()).collect();
-    match (names.is_empty(), pairs.is_empty()) {
-        (false, _) => named("the durability of the copy or of its source is not known", names),
-        (true, true) => named(
-            "no such topic is a copy of one of the source; check --mirror-prefix, or the \
-             aliases of the plan's mirror",
-            vec![format!("{}*", source.prefix)],
-        ),
-        (true, false) => None,
+    if !names.is_empty() {
+        return gap_of("the durability of the copy or of its source is not known", names);
     }
+    if pairs.is_empty() {
+        let text = "no such topic is a copy of one of the source; check --mirror-prefix, or the \
+                    aliases of the plan's mirror";
+        return gap_of(text, vec![format!("{}*", source.prefix)]);
+    }
+    None
 }
 
 /// The topics of applications that have no copy. The audit cannot know whether the mirror's filter
@@ -87,6 +87,7 @@ fn missing<'a>(snapshot: &'a Snapshot, source: &'a Source) -> Option<Risk<'a>> {
             || [".internal", "-internal", ".replica", "heartbeats"]
                 .iter()
                 .any(|end| name.ends_with(end));
+        // In the other direction, a mirror has copied this topic from the audited cluster.
         let is_from_target = name
             .split_once('.')
             .is_some_and(|(_, original)| !source.prefix.is_empty() && on_target.contains(original));
@@ -125,13 +126,17 @@ fn weakest(snapshot: &Snapshot, topic: &Topic) -> Option<Layout> {
     layouts.min_by_key(|layout| (layout.copies(snapshot.model), layout.replicas))
 }
 
-/// The nearest layout that is as durable as `wanted`, which has that many copies of a record.
+/// The layout nearest to `from` that is as durable as `wanted`, with which an acknowledged record
+/// has `copies` copies on the source.
 fn raised(from: Layout, model: DurabilityModel, wanted: Layout, copies: usize) -> Layout {
     let replicas = from.replicas.max(wanted.replicas);
     let to = Layout { replicas, unclean: from.unclean && wanted.unclean, ..from };
+    if to.copies(model) >= copies {
+        return to;
+    }
     match model {
-        _ if to.copies(model) >= copies => to,
         DurabilityModel::Isr => Layout { min_isr: copies, ..to },
+        // The fewest replicas of which `copies` are a majority.
         _ => Layout { replicas: 2 * copies - 1, ..to },
     }
 }

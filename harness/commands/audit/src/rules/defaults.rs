@@ -7,11 +7,11 @@ use crate::risk::{OBSERVED, Remedy, Risk, Rule, named};
 use crate::snapshot::{Broker, MIN_ISR, Snapshot, UNCLEAN};
 use std::collections::BTreeSet;
 
-/// A topic, and the brokers' settings that it is created with.
+/// A topic, and the names of the brokers' settings that it is created with.
 struct Template {
     topic: &'static str,
-    replicas: &'static str,
-    min_isr: &'static str,
+    replicas_setting: &'static str,
+    min_isr_setting: &'static str,
     inherits_unclean: bool,
 }
 
@@ -20,26 +20,26 @@ const NEW_TOPICS: &str = "new topics";
 const TEMPLATES: [Template; 4] = [
     Template {
         topic: NEW_TOPICS,
-        replicas: "default.replication.factor",
-        min_isr: MIN_ISR,
+        replicas_setting: "default.replication.factor",
+        min_isr_setting: MIN_ISR,
         inherits_unclean: true,
     },
     Template {
         topic: "__consumer_offsets",
-        replicas: "offsets.topic.replication.factor",
-        min_isr: MIN_ISR,
+        replicas_setting: "offsets.topic.replication.factor",
+        min_isr_setting: MIN_ISR,
         inherits_unclean: true,
     },
     Template {
         topic: "__transaction_state",
-        replicas: "transaction.state.log.replication.factor",
-        min_isr: "transaction.state.log.min.isr",
+        replicas_setting: "transaction.state.log.replication.factor",
+        min_isr_setting: "transaction.state.log.min.isr",
         inherits_unclean: false,
     },
     Template {
         topic: "__share_group_state",
-        replicas: "share.coordinator.state.topic.replication.factor",
-        min_isr: "share.coordinator.state.topic.min.isr",
+        replicas_setting: "share.coordinator.state.topic.replication.factor",
+        min_isr_setting: "share.coordinator.state.topic.min.isr",
         inherits_unclean: true,
     },
 ];
@@ -52,33 +52,38 @@ pub(super) fn risks<'a>(snapshot: &Snapshot) -> Vec<Risk<'a>> {
     for template in TEMPLATES.iter().filter(|template| !exists(template.topic)) {
         let layouts = snapshot.brokers.values().filter_map(|broker| template.layout_on(broker));
         let layouts: BTreeSet<Layout> = layouts.collect();
-        risks.extend(layouts.iter().find_map(|layout| template.weak(snapshot, *layout)));
-        risks.extend(layouts.last().and_then(|layout| template.impossible(snapshot, *layout)));
+        // Layouts are ordered by their number of replicas first.
+        risks.extend(layouts.iter().find_map(|layout| template.weak_risk(snapshot, *layout)));
+        risks.extend(layouts.last().and_then(|layout| template.impossible_risk(snapshot, *layout)));
     }
     risks
 }
 
 impl Template {
-    /// `None`: the broker has no such topic, or its settings are not known.
+    /// The layout with which this broker would create the topic. `None`: the broker has no such
+    /// topic, or its settings are not known.
     fn layout_on(&self, broker: &Broker) -> Option<Layout> {
         let number = |name| broker.setting(name)?.parse().ok();
         let unclean =
             broker.setting(UNCLEAN).is_some_and(|value| value.eq_ignore_ascii_case("true"));
         Some(Layout {
-            replicas: number(self.replicas)?,
-            min_isr: number(self.min_isr).unwrap_or(1),
+            replicas: number(self.replicas_setting)?,
+            min_isr: number(self.min_isr_setting).unwrap_or(1),
             unclean: self.inherits_unclean && unclean,
             in_one_rack: 1,
         })
     }
 
+    /// The brokers' properties that give the topic this layout, as text.
     fn properties(&self, layout: Layout, names_unclean: bool) -> String {
         let Layout { replicas, min_isr, unclean, .. } = layout;
-        let text = format!("{}={replicas}, {}={min_isr}", self.replicas, self.min_isr);
+        let text =
+            format!("{}={replicas}, {}={min_isr}", self.replicas_setting, self.min_isr_setting);
         if names_unclean { format!("{text}, {UNCLEAN}={unclean}") } else { text }
     }
 
-    fn weak<'a>(&self, snapshot: &Snapshot, from: Layout) -> Option<Risk<'a>> {
+    /// The risk that the topic is created with a layout that breaks a rule. It names the worst one.
+    fn weak_risk<'a>(&self, snapshot: &Snapshot, from: Layout) -> Option<Risk<'a>> {
         let (worst, _) = *rules_for_settings(snapshot.model, from, from).first()?;
         let to = Layout { unclean: false, ..from.with_redundancy() };
         Some(Risk {
@@ -94,19 +99,20 @@ impl Template {
         })
     }
 
-    fn impossible<'a>(&self, snapshot: &Snapshot, layout: Layout) -> Option<Risk<'a>> {
+    /// The risk that an internal topic cannot be created, as it needs more brokers than there are.
+    fn impossible_risk<'a>(&self, snapshot: &Snapshot, layout: Layout) -> Option<Risk<'a>> {
         // Brokers that are down have a rule of their own.
         let brokers = snapshot.brokers.len();
         (self.topic != NEW_TOPICS && layout.replicas > brokers).then(|| Risk {
             rule: Rule::InternalTopicImpossible,
             cause: format!(
                 "{}={}, and the number of brokers is {brokers}",
-                self.replicas, layout.replicas
+                self.replicas_setting, layout.replicas
             ),
             subjects: named([self.topic]),
             remedy: Remedy::Manual(format!(
                 "Add brokers, or lower {} on all of them.",
-                self.replicas
+                self.replicas_setting
             )),
             twin: OBSERVED,
         })

@@ -2,14 +2,14 @@
 
 use crate::risk::{OBSERVED, Remedy, Risk, Rule, named};
 use crate::snapshot::{ELR, MIN_ISR, Quorum, Snapshot, UNCLEAN};
-use crate::twin::Twin;
+use crate::twin::{Twin, round_up_to_odd};
 use judge::guarantee::majority;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// The beginnings of the settings that decide whether records are accepted, replicated and kept.
-/// Others, such as addresses and numbers of threads, may differ with the machines.
-const UNIFORM: [&str; 22] = [
+/// Settings whose names begin so must be equal on all brokers: they decide whether records are
+/// accepted, replicated and kept. Others, such as addresses and numbers of threads, may differ.
+const UNIFORM_PREFIXES: [&str; 22] = [
     MIN_ISR,
     UNCLEAN,
     "auto.create.topics.enable",
@@ -45,13 +45,17 @@ pub(super) fn risks<'a>(snapshot: &Snapshot) -> Vec<Risk<'a>> {
     if let Quorum::Kraft(voters) = &snapshot.quorum {
         risks.extend([no_spare_voter(voters), quorum_in_one_rack(snapshot, voters)]);
     }
-    let settings = snapshot.brokers.values().flat_map(|broker| &broker.settings);
+    let settings = snapshot.brokers.values().filter_map(|broker| broker.settings.as_ref());
     let names: BTreeSet<&String> = settings.flat_map(BTreeMap::keys).collect();
-    let uniform = names.iter().filter(|name| UNIFORM.iter().any(|start| name.starts_with(start)));
-    risks.extend(uniform.map(|name| differing(snapshot, name)));
+    for name in names {
+        if UNIFORM_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
+            risks.push(differing(snapshot, name));
+        }
+    }
     risks.into_iter().flatten().collect()
 }
 
+/// A risk that is a present state of the cluster, with a manual fix. `None`: `names` is empty.
 fn observed<'a>(rule: Rule, names: Vec<String>, cause: &str, fix: &str) -> Option<Risk<'a>> {
     (!names.is_empty()).then(|| Risk {
         rule,
@@ -144,23 +148,27 @@ fn no_spare_voter<'a>(voters: &BTreeMap<i32, bool>) -> Option<Risk<'a>> {
         }
         _ => "Start the controllers that are down.",
     };
+    // One more voter fails. After the fix, it is the only one that is down.
+    let (down_now, down_if_fixed) = ((count - up + 1).min(count), 1);
     (up <= majority(count)).then(|| Risk {
         rule: Rule::NoSpareVoter,
         cause: format!("voters: {count}, up: {up}, needed for a majority: {}", majority(count)),
         subjects: named(["controller quorum"]),
         remedy: Remedy::Manual(fix.into()),
-        twin: Ok(Twin::voters_down(count, (count - up + 1).min(count), 1)),
+        twin: Ok(Twin::voters_down(count, down_now, down_if_fixed)),
     })
 }
 
 fn quorum_in_one_rack<'a>(snapshot: &Snapshot, voters: &BTreeMap<i32, bool>) -> Option<Risk<'a>> {
     let ids: Vec<i32> = voters.keys().copied().collect();
     let (count, most) = (ids.len(), snapshot.most_in_one_rack(&ids));
+    // The fix spreads an odd number of voters evenly over three racks.
+    let most_if_fixed = round_up_to_odd(count).div_ceil(3);
     (snapshot.rack_count() > 1 && most > 1 && count - most < majority(count)).then(|| Risk {
         rule: Rule::QuorumInOneRack,
         cause: format!("{most} of {count} voters are in one rack"),
         subjects: named(["controller quorum"]),
         remedy: Remedy::Manual("Spread three or five controllers evenly over three racks.".into()),
-        twin: Ok(Twin::voters_down(count, most, (count | 1).div_ceil(3))),
+        twin: Ok(Twin::voters_down(count, most, most_if_fixed)),
     })
 }

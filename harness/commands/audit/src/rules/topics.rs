@@ -14,6 +14,7 @@ pub(super) fn risks(snapshot: &Snapshot) -> Vec<Risk<'_>> {
         for effective in effective(snapshot, topic) {
             let mut found =
                 rules_for_settings(snapshot.model, effective.for_loss, effective.for_outage);
+            // Without the topic's settings, only the rule about one replica can be decided.
             if topic.config.is_none() {
                 found.retain(|(rule, _)| *rule == Rule::SingleReplica);
             }
@@ -51,12 +52,13 @@ pub(super) fn rules_for_settings(
         (for_loss.copies(model) == 1).then_some((Rule::MinIsrOne, for_loss)),
         for_loss.unclean.then_some((Rule::UncleanElection, for_loss)),
         for_loss.rack_loses_records(model).then_some((Rule::RackLoss, for_loss)),
-        (for_outage.spare(model) == 0).then_some((Rule::NoSpareReplica, for_outage)),
+        (for_outage.spare_replicas(model) == 0).then_some((Rule::NoSpareReplica, for_outage)),
         for_outage.rack_stops_writes(model).then_some((Rule::RackOutage, for_outage)),
     ];
     rules.into_iter().flatten().collect()
 }
 
+/// The rule that applies because of the partition's present leader and ISR.
 fn rule_for_state(
     model: DurabilityModel,
     Effective { partition, required, .. }: Effective,
@@ -85,7 +87,7 @@ fn relevant(rule: Rule, layout: Layout) -> Layout {
     Layout { unclean: rule == Rule::UncleanElection, in_one_rack, ..layout }
 }
 
-/// Without subjects.
+/// The risk of this rule for partitions with the layout `from`. The caller adds the subjects.
 fn risk<'a>(snapshot: &Snapshot, rule: Rule, from: Layout) -> Risk<'a> {
     let to = match rule {
         Rule::Offline | Rule::BelowMinIsr | Rule::AtMinIsr | Rule::UnderReplicated => from,
@@ -103,6 +105,7 @@ fn risk<'a>(snapshot: &Snapshot, rule: Rule, from: Layout) -> Risk<'a> {
     Risk { rule, cause, subjects: BTreeMap::new(), remedy, twin: twin(rule, from, to) }
 }
 
+/// The twin that can prove the rule's risk, or why there is none.
 pub(super) fn twin(rule: Rule, from: Layout, to: Layout) -> Result<Twin, &'static str> {
     match rule {
         Rule::SingleReplica => Ok(Twin::lost_disk(from, to)),

@@ -6,10 +6,10 @@ use judge::guarantee::majority;
 use model::settings::{Acks, DurabilityModel::Isr};
 use std::ops::RangeInclusive;
 
-/// More do not fit a small machine.
+/// More nodes do not fit a small machine.
 const NODES_MAX: usize = 8;
 
-/// The brokers of a twin.
+/// The software that the brokers of a twin run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Software {
     Bundled,
@@ -21,31 +21,36 @@ pub enum Software {
 pub struct Setup {
     pub(super) layout: Layout,
     pub(super) failure: Failure,
-    /// The dedicated ones; 0: every broker is a voter.
+    /// The number of dedicated controllers; 0: every broker is a voter.
     pub(super) controllers: usize,
     pub(super) brokers: usize,
     pub(super) acks: Acks,
     pub(super) idempotence: bool,
-    /// `None`: the default of the software.
+    /// Whether eligible leader replicas (KIP-966) are on. `None`: the default of the software.
     pub(super) has_elr: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Failure {
     LeaderKilled,
+    /// The leader loses its disk.
     LostDisk,
+    /// The followers stall until they leave the ISR, and then the leader loses its disk.
     LoneLeaderWiped,
     /// The same without an operator, who would elect another replica.
     LastInSyncWiped,
+    /// The ISR shrinks to `min.insync.replicas`, and then its members crash.
     InSyncKilled,
+    /// The ISR shrinks to one rack, and then that rack loses its disks.
     LostRack,
     BrokersDown(usize),
+    /// So many voters are down, and so is the partition's leader.
     VotersDown(usize),
     LostResponses,
 }
 
 impl Software {
-    /// Several JVMs on one machine miss the sessions of the profile `fast`.
+    /// The brokers' session timeout. Several JVMs on one machine miss that of the profile `fast`.
     fn session_ms(self) -> u64 {
         match self {
             Software::Bundled => 1_000,
@@ -73,7 +78,7 @@ impl Setup {
         }
     }
 
-    /// The same on brokers that are voters too. An error: why the failure does not allow that.
+    /// This setup on brokers that are voters too. An error: why the failure does not allow that.
     pub(super) fn combined(self, audited_brokers: usize) -> Result<Setup, &'static str> {
         let (combined, brokers) = (Setup { controllers: 0, ..self }, self.brokers);
         match self.failure {
@@ -89,13 +94,10 @@ impl Setup {
             Failure::VotersDown(down) => {
                 let layout = Layout { replicas: self.controllers, ..self.layout };
                 // Without another replica, the outage would not be that of the quorum.
-                match down < layout.replicas {
-                    true => Ok(Setup {
-                        controllers: 0,
-                        ..Setup::new(layout, Failure::BrokersDown(down))
-                    }),
-                    false => Err("no replica would be left otherwise"),
+                if down >= layout.replicas {
+                    return Err("no replica would be left otherwise");
                 }
+                Ok(Setup { controllers: 0, ..Setup::new(layout, Failure::BrokersDown(down)) })
             }
             Failure::BrokersDown(_) | Failure::InSyncKilled => {
                 Err("the failure would also stop the quorum of so few nodes")
@@ -174,7 +176,7 @@ operator = "{operator_ms}ms"
         ))
     }
 
-    /// Those of `[target]`, and of its properties.
+    /// The lines that set `has_elr`: one for `[target]`, and one for `[target.properties]`.
     fn elr_lines(&self, software: Software) -> (String, String) {
         let Some(is_on) = self.has_elr else { return Default::default() };
         match software {
@@ -185,18 +187,23 @@ operator = "{operator_ms}ms"
         }
     }
 
-    /// The first brokers share a rack. Dedicated controllers have one of their own.
+    /// The nodes of each rack. The brokers fill the racks in order, and dedicated controllers have
+    /// a rack of their own.
     fn racks(&self) -> Vec<Vec<String>> {
-        let brokers = names('n', 1..=self.brokers);
+        let brokers = broker_names(1..=self.brokers);
         let racks = brokers.chunks(self.layout.in_one_rack).map(<[String]>::to_vec);
-        racks.chain([names('c', 1..=self.controllers)]).filter(|rack| !rack.is_empty()).collect()
+        let controllers = controller_names(1..=self.controllers);
+        racks.chain([controllers]).filter(|rack| !rack.is_empty()).collect()
     }
 
+    /// The keys of the `[[recipe]]` that causes the failure. Here and below, a step is the text of
+    /// an inline table, without its braces.
     fn recipe(&self, software: Software) -> String {
         let leader = ["previous-leader".to_string()];
         let shipped = |name: &str| format!("name = \"{name}\"");
         let down = |nodes: &[String]| {
-            [inject("kill", nodes), acked(nodes, software.down_ms()), recover(nodes)].concat()
+            [inject("kill", nodes), wait_for_writes(nodes, software.down_ms()), recover(nodes)]
+                .concat()
         };
         let steps = match self.failure {
             Failure::LeaderKilled => return shipped("broker-kill"),
@@ -211,65 +218,75 @@ operator = "{operator_ms}ms"
             Failure::InSyncKilled => self.while_others_lag("kill", self.layout.min_isr, software),
             Failure::LostRack => self.while_others_lag("wipe", self.layout.in_one_rack, software),
             Failure::BrokersDown(1) => down(&leader),
-            Failure::BrokersDown(count) => down(&names('n', 1..=count)),
+            Failure::BrokersDown(count) => down(&broker_names(1..=count)),
             Failure::VotersDown(1) => down(&["controller".to_string(), leader[0].clone()]),
-            Failure::VotersDown(count) => down(&[&names('c', 1..=count)[..], &leader].concat()),
+            Failure::VotersDown(count) => {
+                down(&[&controller_names(1..=count)[..], &leader].concat())
+            }
             Failure::LostResponses => {
                 let mut steps = inject("lose-response", &leader);
                 steps[0] += r#", peers = "clients", api = "produce", percent = 20"#;
-                [steps, acked(&leader, software.down_ms()), recover(&leader)].concat()
+                [steps, wait_for_writes(&leader, software.down_ms()), recover(&leader)].concat()
             }
         };
         let steps = steps.join(" },\n  { ");
         format!("name = \"twin\"\ndamage = \"any\"\nstep = [\n  {{ {steps} }},\n]")
     }
 
-    /// The first `count` brokers get the fault after they alone were in sync.
+    /// The steps that inject the fault on the first `count` brokers, while only they are in sync.
     fn while_others_lag(&self, fault: &str, count: usize, software: Software) -> Vec<String> {
-        let (hit, others) = (names('n', 1..=count), names('n', count + 1..=self.layout.replicas));
-        self.while_lagging(&others, fault, &hit, software)
+        let others = broker_names(count + 1..=self.layout.replicas);
+        self.while_lagging(&others, fault, &broker_names(1..=count), software)
     }
 
+    /// The steps that stall `others` until they have left the ISR, and then inject the fault on
+    /// `targets`.
     fn while_lagging(
         &self,
         others: &[String],
         fault: &str,
-        hit: &[String],
+        targets: &[String],
         software: Software,
     ) -> Vec<String> {
         if others.is_empty() {
-            return [inject(fault, hit), self.recover_from(fault, hit, software)].concat();
+            return [inject(fault, targets), self.recover_from(fault, targets, software)].concat();
         }
         let steps = [
             inject("stall", others),
-            vec![format!(r#"wait = "isr", is = {hit:?}, timeout = "60s""#)],
+            vec![format!(r#"wait = "isr", is = {targets:?}, timeout = "60s""#)],
             vec![r#"wait = "time", for = "1s""#.to_string()],
-            acked(others, 2 * software.session_ms()),
-            inject(fault, hit),
+            wait_for_writes(others, 2 * software.session_ms()),
+            inject(fault, targets),
             heal(others),
             vec![wait(r#""leader""#, software.down_ms())],
-            self.recover_from(fault, hit, software),
+            self.recover_from(fault, targets, software),
         ];
         steps.concat()
     }
 
-    /// If Kafka unfences the only candidate before its replica is assigned to the new directory,
-    /// it elects no leader. Another restart repeats the election.
+    /// Like [`recover`], with one more restart after a wipe where Apache Kafka needs it: if it
+    /// unfences the only candidate before its replica is assigned to the new directory, it elects
+    /// no leader. The restart repeats the election.
     fn recover_from(&self, fault: &str, nodes: &[String], software: Software) -> Vec<String> {
         let is_only_candidate = self.layout.replicas == 1 || self.has_elr == Some(false);
         if fault != "wipe" || software != Software::Kafka || !is_only_candidate {
             return recover(nodes);
         }
         let restart = vec![format!(r#"id = "again", do = "terminate", on = "{}""#, nodes[0])];
-        [heal(nodes), acked(nodes, 30_000), restart, recover(&["again".to_string()])].concat()
+        [heal(nodes), wait_for_writes(nodes, 30_000), restart, recover(&["again".to_string()])]
+            .concat()
     }
 }
 
-fn names(letter: char, numbers: RangeInclusive<usize>) -> Vec<String> {
-    numbers.map(|number| format!("{letter}{number}")).collect()
+fn broker_names(numbers: RangeInclusive<usize>) -> Vec<String> {
+    numbers.map(|number| format!("n{number}")).collect()
 }
 
-/// The id of each step is its node.
+fn controller_names(numbers: RangeInclusive<usize>) -> Vec<String> {
+    numbers.map(|number| format!("c{number}")).collect()
+}
+
+/// One step for each node. Its id is the node's name, by which later steps refer to it.
 fn inject(fault: &str, nodes: &[String]) -> Vec<String> {
     nodes.iter().map(|node| format!(r#"id = "{node}", do = "{fault}", on = "{node}""#)).collect()
 }
@@ -283,12 +300,12 @@ fn wait(state: &str, timeout_ms: u64) -> String {
 }
 
 /// Waits for writes after the step on the last of the nodes.
-fn acked(nodes: &[String], timeout_ms: u64) -> Vec<String> {
+fn wait_for_writes(nodes: &[String], timeout_ms: u64) -> Vec<String> {
     let state = nodes.last().map(|node| format!(r#""acked", count = 100, since = "{node}""#));
     Vec::from_iter(state.map(|state| wait(&state, timeout_ms)))
 }
 
-/// The load continues until the outage is over.
+/// Heals the nodes, and keeps the load running until the outage is over.
 fn recover(nodes: &[String]) -> Vec<String> {
-    [heal(nodes), vec![wait(r#""isr-full""#, 60_000)], acked(nodes, 30_000)].concat()
+    [heal(nodes), vec![wait(r#""isr-full""#, 60_000)], wait_for_writes(nodes, 30_000)].concat()
 }

@@ -1,5 +1,6 @@
-//! Runs the twins of an audit's findings. They are local clusters: no address of the audited
-//! cluster is in their plans. A proof never removes a finding, and never changes the exit code.
+//! Proves an audit's findings by runs on twins: local clusters with the audited settings, or with
+//! the fixed ones. No address of the audited cluster is in their plans. A proof never removes a
+//! finding, and never changes the exit code.
 
 use super::Stored;
 use crate::{failure, plans};
@@ -22,9 +23,9 @@ const TWINS: &str = "twins";
 /// Runs twins on local clusters, and stores the runs in the directory of their audit.
 pub struct Prover<'a> {
     pub software: Software,
-    /// Those that choose the software.
+    /// The overrides that choose the software.
     pub overrides: Vec<Override>,
-    /// The same as arguments for a shell.
+    /// The same overrides as arguments for a shell.
     pub override_words: Vec<String>,
     pub store: &'a Store,
     pub progress: ProgressMode,
@@ -57,7 +58,7 @@ impl Prover<'_> {
                 (Err(why), _) => Some(unproven(why.to_string())),
                 (Ok(_), Some(earlier)) => findings[earlier].proof.clone(),
                 (Ok(twin), None) => {
-                    let proof = self.proof(&name, twin, &stored.directory);
+                    let proof = self.proof_of_finding(&name, twin, &stored.directory);
                     Some(proof.unwrap_or_else(|error| unproven(format!("{error:#}"))))
                 }
             };
@@ -79,7 +80,8 @@ impl Prover<'_> {
         Ok(())
     }
 
-    /// The run must break a promise, with the evidence of this very bug.
+    /// Runs the bug's plan, which must break a promise with the evidence of this very bug. If it
+    /// does, also runs the plan with the remedy.
     fn proof_of_bug(&self, bug: &Bug, directory: &RunDir) -> Result<Proof> {
         let plan = bug.plan.context("no plan shows it")?;
         ensure!(self.software == Software::Kafka, "its twin needs --kafka or --kafka-home");
@@ -109,8 +111,9 @@ impl Prover<'_> {
         Ok(proof)
     }
 
-    /// The twin with the audited settings must show the harm, and the fixed one must not.
-    fn proof(&self, name: &str, twin: &Twin, directory: &RunDir) -> Result<Proof> {
+    /// Runs both twins. The one with the audited settings must show the harm, and the fixed one
+    /// must not.
+    fn proof_of_finding(&self, name: &str, twin: &Twin, directory: &RunDir) -> Result<Proof> {
         let run = |name: &str, setup: &Setup| {
             let text = setup.plan(name, self.software).map_err(anyhow::Error::msg)?;
             self.run(name, &text, plans::drawn_seed(), None, directory)
@@ -134,7 +137,7 @@ impl Prover<'_> {
         })
     }
 
-    /// `changed`: a key of the plan, with its value.
+    /// Runs the plan `text` as a twin. `changed` overrides one key of the plan with a value.
     fn run(
         &self,
         name: &str,
@@ -205,7 +208,8 @@ impl Observed {
         }
     }
 
-    /// A broken promise shows a defect of the twin's brokers, and not the risk of a setting.
+    /// Whether the run is neither unknown nor broken. A broken promise shows a defect of the twin's
+    /// brokers, and not the risk of a setting.
     fn is_regular(self) -> bool {
         matches!(self.verdict, VerdictKind::Held | VerdictKind::NotPromised)
     }
@@ -222,6 +226,8 @@ impl Observed {
         }
     }
 
+    /// Whether the run shows neither the harm nor a loss.
+    ///
     /// Unless the harm is duplicates, a twin may have those that the judge permits: if sends time
     /// out during a long outage, librdkafka repeats the remaining ones in a new epoch.
     fn holds(self, harm: Harm) -> bool {

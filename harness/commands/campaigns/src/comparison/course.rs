@@ -17,7 +17,8 @@ const LOSS_PAUSE_MS: u64 = 500;
 /// Clients that notice a failover follow it within this time.
 const FOLLOW_MS: u64 = 10_000;
 
-/// `brokers`: their ids by name. `None`: no fault was injected and healed, or the load did not end.
+/// Measures how the outages and losses of a trial ended. `brokers` has their ids by name. `None`:
+/// no fault was injected and healed, or the load did not end.
 pub(super) fn measure(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Option<Course> {
     // The outage of one cluster is not that of an application that can fail over.
     if facts.mirror.is_some() {
@@ -40,12 +41,12 @@ pub(super) fn measure(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Option<
     outages.sort_unstable();
     let listed_ms = union_ms(outages.iter().copied());
     let downtime_ms = verdict.availability.total_outage_ms;
-    // At a low rate, a partition gets a record less often than that.
+    // At a low rate, the time between two records of a partition may exceed `LOSS_PAUSE_MS`.
     let partitions: u32 = facts.topics.values().map(|topic| topic.partitions).sum();
     let pause_ms = LOSS_PAUSE_MS + (f64::from(partitions) * load_ms / sent) as u64;
     let losses = verdict.losses.iter().map(|loss| (loss.first_ack_ms, loss.last_ack_ms + pause_ms));
     let faults = failures(facts, brokers);
-    let mut outage_end = end(&outages, &faults, Failure::end_of_outage);
+    let mut outage_end = worst_end(&outages, &faults, Failure::end_of_outage);
     // The verdict does not have the times of every outage.
     if downtime_ms > listed_ms && faults.iter().any(|fault| fault.failover_ms.is_none()) {
         outage_end = outage_end.max(End::Unclear);
@@ -61,7 +62,7 @@ pub(super) fn measure(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Option<
         longest_fault_ms: lengths_ms.max()?,
         downtime_ms,
         outage_end,
-        loss_end: end(&Vec::from_iter(losses), &faults, Failure::end),
+        loss_end: worst_end(&Vec::from_iter(losses), &faults, Failure::end),
         needed_operator: verdict.faults.iter().any(is_by_operator),
     })
 }
@@ -80,31 +81,35 @@ struct Failure {
 }
 
 impl Failure {
-    /// A short pause after the failover is not the outage that the fault began.
+    /// Like [`Failure::end`], but a short pause after the failover is not the outage that the fault
+    /// began.
     fn end_of_outage(&self, from_ms: u64, to_ms: u64) -> End {
         let is_separate =
             self.failover_ms.is_some_and(|at_ms| from_ms > at_ms) && to_ms < from_ms + FOLLOW_MS;
         if is_separate { End::Independent } else { self.end(from_ms, to_ms) }
     }
 
-    /// Of an outage or a loss with these times.
+    /// How an outage or a loss with these times ended, in relation to this fault.
     fn end(&self, from_ms: u64, to_ms: u64) -> End {
         if from_ms > self.healed_ms || to_ms < self.asked_ms {
             return End::Independent;
         }
-        let is_late = self.failover_ms.map(|at_ms| to_ms.min(self.healed_ms) > at_ms + FOLLOW_MS);
-        match (to_ms >= self.healed_ms, is_late) {
-            (false, None) => End::Independent,
-            (false, Some(false)) => End::WithFailover,
-            (false, Some(true)) => End::AfterFailover,
-            (true, Some(false)) => End::Unclear,
-            (true, Some(true)) => End::Persistent,
-            (true, None) => End::WithFault,
+        let lasted_until_healing = to_ms >= self.healed_ms;
+        let Some(failover_ms) = self.failover_ms else {
+            return if lasted_until_healing { End::WithFault } else { End::Independent };
+        };
+        let outlasted_failover = to_ms.min(self.healed_ms) > failover_ms + FOLLOW_MS;
+        match (lasted_until_healing, outlasted_failover) {
+            (false, false) => End::WithFailover,
+            (false, true) => End::AfterFailover,
+            (true, false) => End::Unclear,
+            (true, true) => End::Persistent,
         }
     }
 }
 
-/// Of a recipe, only the kind of fault that is healed last counts: the others prepare it.
+/// The faults that stand for a real failure. Of a recipe, only the kind of fault that is healed
+/// last counts: the others prepare it.
 fn failures(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Vec<Failure> {
     let injected = || facts.verdict.faults.iter().filter(|fault| !is_by_operator(fault));
     let is_failure = |fault: &&FaultRecord| {
@@ -119,15 +124,21 @@ fn failures(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Vec<Failure> {
         });
         let nodes = in_effect.flat_map(|other| &other.nodes);
         let targets = Vec::from_iter(nodes.filter_map(|node| brokers.get(node).copied()));
-        let changes = partition_states(facts).map(|state| state.at_ms).chain([asked_ms]);
-        let changes =
-            BTreeSet::from_iter(changes.filter(|at_ms| (asked_ms..=healed_ms).contains(at_ms)));
-        let has_failed_over =
-            |at_ms: &u64| !targets.is_empty() && is_writable_without(&targets, facts, *at_ms);
-        let failover_ms = changes.into_iter().rev().take_while(has_failed_over).last();
+        let failover_ms = failover_ms(&targets, facts, asked_ms, healed_ms);
         Some(Failure { asked_ms, failover_ms, healed_ms })
     };
     injected().filter(is_failure).filter_map(failure).collect()
+}
+
+/// The time since which all partitions were writable without the targets, until the healing.
+fn failover_ms(targets: &[i32], facts: &Facts, asked_ms: u64, healed_ms: u64) -> Option<u64> {
+    if targets.is_empty() {
+        return None;
+    }
+    let changes = partition_states(facts).map(|state| state.at_ms).chain([asked_ms]);
+    let changes =
+        BTreeSet::from_iter(changes.filter(|at_ms| (asked_ms..=healed_ms).contains(at_ms)));
+    changes.into_iter().rev().take_while(|at_ms| is_writable_without(targets, facts, *at_ms)).last()
 }
 
 fn partition_states(facts: &Facts) -> impl Iterator<Item = &PartitionState> {
@@ -150,8 +161,13 @@ fn is_writable_without(targets: &[i32], facts: &Facts, at_ms: u64) -> bool {
     })
 }
 
-/// `periods`: the begin and the end of each outage or loss.
-fn end(periods: &[(u64, u64)], faults: &[Failure], end_of: fn(&Failure, u64, u64) -> End) -> End {
+/// The greatest [`End`] of any period in relation to any fault. `periods` has the start and the
+/// end of each outage or loss.
+fn worst_end(
+    periods: &[(u64, u64)],
+    faults: &[Failure],
+    end_of: fn(&Failure, u64, u64) -> End,
+) -> End {
     let ends =
         faults.iter().flat_map(|fault| periods.iter().map(|(from, to)| end_of(fault, *from, *to)));
     ends.max().unwrap_or(End::Independent)

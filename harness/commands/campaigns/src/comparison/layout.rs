@@ -9,7 +9,7 @@ use runner::environment;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
-/// The loads of paired settings add up.
+/// The most settings that share a cluster: their loads add up.
 const PAIRED_MAX: usize = 9;
 /// The clusters that run side by side for each processor, by default.
 const CLUSTERS_PER_CORE: usize = if environment::IS_OPTIMISED { 3 } else { 1 };
@@ -27,9 +27,9 @@ pub(super) const IMPROVEMENTS: [(&str, &str, &str); 3] = [
 
 /// Plans that share a cluster and its faults.
 pub struct Group {
-    /// `None`: the measurement without faults.
+    /// The column whose faults they get. `None`: the measurement without faults.
     pub column: Option<usize>,
-    /// Of the plans.
+    /// The row of each plan.
     pub rows: Vec<usize>,
     pub plans: Vec<Plan>,
 }
@@ -66,9 +66,9 @@ impl Group {
 #[derive(Default)]
 pub struct Layout {
     pub columns: Vec<Column>,
-    /// Without results. Impossible cells have their reasons.
+    /// The rows, still without results. Impossible cells have their reasons.
     pub settings: Vec<Setting>,
-    /// In the order in which they run: first those without faults, then column by column.
+    /// The groups in the order in which they run: those without faults, then column by column.
     pub groups: Vec<Group>,
     /// The most clusters that run at the same time. `None`: it follows from the processors.
     pub jobs: Option<NonZeroUsize>,
@@ -79,7 +79,7 @@ impl Layout {
     pub fn for_plan(loaded: &Loaded) -> Layout {
         let mut layout = Layout::default();
         for cell in &loaded.cells {
-            let (row, column) = layout.place(&cell.settings, &cell.plan);
+            let (row, column) = layout.ensure_cell(&cell.settings, &cell.plan);
             let plan = as_compared(cell);
             if layout.plan(row).is_none() {
                 layout.settings[row].properties = properties(&plan, &cell.settings);
@@ -93,11 +93,11 @@ impl Layout {
                     layout.add(None, row, calm);
                 }
             }
-            super::method::describe(&mut layout.columns[column], &plan);
+            super::method::add_description(&mut layout.columns[column], &plan);
             layout.add(Some(column), row, plan);
         }
         for cell in &loaded.impossible {
-            let (row, column) = layout.place(&cell.settings, &loaded.plan);
+            let (row, column) = layout.ensure_cell(&cell.settings, &loaded.plan);
             layout.settings[row].cells[column].missing = Some(cell.why());
         }
         layout.groups.sort_by_key(|group| group.column);
@@ -110,7 +110,7 @@ impl Layout {
         all.find(|(own_row, _)| **own_row == row).map(|(_, plan)| plan)
     }
 
-    /// `broker-kill, 6 settings`
+    /// The name of a group in progress lines, such as `broker-kill, 6 settings`.
     pub fn title(&self, group: &Group) -> String {
         let name = group.column.map_or("without faults", |at| &self.columns[at].name);
         match group.rows.as_slice() {
@@ -141,7 +141,7 @@ impl Layout {
     }
 
     /// The row and the column of a cell, which are added if they are new.
-    fn place(&mut self, values: &[(String, String)], plan: &Plan) -> (usize, usize) {
+    fn ensure_cell(&mut self, values: &[(String, String)], plan: &Plan) -> (usize, usize) {
         let (recipe, others): (Vec<_>, Vec<_>) =
             values.iter().cloned().partition(|(axis, _)| axis == RECIPE_AXIS);
         let name = recipe
@@ -170,6 +170,7 @@ impl Layout {
         (row, column)
     }
 
+    /// Adds the plan to a group of its column with which it can share a cluster, or to a new one.
     fn add(&mut self, column: Option<usize>, row: usize, plan: Plan) {
         // An axis may have a value twice.
         if self.groups.iter().any(|group| group.column == column && group.rows.contains(&row)) {
@@ -226,12 +227,15 @@ fn mirror_properties(mirror: &Mirror) -> BTreeMap<String, String> {
     lines
 }
 
+/// The Kafka properties of a setting, by where the user sets them: `producer`, `topic`, `broker` or
+/// `mm2.properties`. `values` has the value of each axis of the matrix.
 fn properties(
     plan: &Plan,
     values: &[(String, String)],
 ) -> BTreeMap<String, BTreeMap<String, String>> {
     let mut producer = plan.workload.properties.clone();
-    // The application has the others already, possibly by the names of another library.
+    // Only the axes are kept: the application has the other properties already, possibly by the
+    // names of another library.
     if plan.application.sources.producer_config.is_some() {
         let axes = values.iter().filter_map(|(axis, _)| axis.strip_prefix("workload.properties."));
         producer.retain(|name, _| axes.clone().any(|axis| axis == name));

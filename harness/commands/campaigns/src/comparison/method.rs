@@ -7,24 +7,27 @@ use reports::compare::Column;
 use reports::formatting::counted;
 use std::collections::BTreeSet;
 
-/// Adds what the plan of one of its cells does.
-pub(super) fn describe(column: &mut Column, plan: &Plan) {
+/// Adds to a column what the plan of one of its cells does.
+pub(super) fn add_description(column: &mut Column, plan: &Plan) {
     let Some(recipe) = plan.only_recipe() else {
         column.about.clone_from(&plan.about);
         return;
     };
     column.about.clone_from(&recipe.about);
     column.steps = recipe.steps.iter().map(Step::to_string).collect();
+    // A delay counts only if it precedes a further fault.
     if let [Fault::Link(Link::Delay { delay, .. }), _, ..] = Vec::from_iter(plan.faults())[..] {
         column.delay_ms = column.delay_ms.max(Some(delay.0));
     }
 }
 
+/// The sentences in which the report explains the method.
 pub(super) fn sentences(layout: &Layout) -> Vec<String> {
     let Some(plan) = layout.plans().next() else { return Vec::new() };
     let mut method = vec![load(plan), timeouts(plan)];
     let columns = BTreeSet::from_iter(layout.runs().map(|group| group.column));
-    method.push(if columns.len() == layout.runs().count() {
+    let has_one_group_per_column = columns.len() == layout.runs().count();
+    method.push(if has_one_group_per_column {
         "The settings ran at the same time, on topics with the same replica placement, under the \
          same faults."
             .into()

@@ -11,6 +11,7 @@ use model::verdict::VerdictKind;
 use plan::{Flush, Plan};
 use reports::compare::{Cell, Comparison, Cost, Setting};
 
+/// The row of the recommended setting, if the results allow a recommendation.
 pub fn recommend(comparison: &Comparison, layout: &Layout) -> Option<usize> {
     // No order of strength is known for the configurations of a program.
     if layout.plans().any(|plan| plan.program.is_some()) {
@@ -22,11 +23,13 @@ pub fn recommend(comparison: &Comparison, layout: &Layout) -> Option<usize> {
         return None;
     }
     let columns = 0..comparison.columns.len();
-    let survived = Vec::from_iter(columns.filter(|at| comparison.column(*at).any(is_held)));
-    if survived.is_empty() {
+    let survivable_columns =
+        Vec::from_iter(columns.filter(|at| comparison.column(*at).any(is_held)));
+    if survivable_columns.is_empty() {
         return None;
     }
-    let qualifies = |row: &usize| survived.iter().all(|at| is_held(&settings[*row].cells[*at]));
+    let qualifies =
+        |row: &usize| survivable_columns.iter().all(|at| is_held(&settings[*row].cells[*at]));
     let qualified = Vec::from_iter((0..settings.len()).filter(qualifies));
     let is_beaten = |row: usize| qualified.iter().any(|rival| beats(*rival, row, settings, layout));
     let row_strength = |row: usize| layout.plan(row).map(strength);
@@ -37,7 +40,7 @@ pub fn recommend(comparison: &Comparison, layout: &Layout) -> Option<usize> {
     }
     // A setting is not the best one only because a stronger one has no result.
     for (row, setting) in settings.iter().enumerate() {
-        let mut verdicts = survived.iter().map(|at| setting.cells[*at].verdict());
+        let mut verdicts = survivable_columns.iter().map(|at| setting.cells[*at].verdict());
         let is_ruled_out = verdicts.any(|verdict| verdict == Some(VerdictKind::NotPromised));
         if !is_ruled_out && row_strength(row) > row_strength(best) {
             return None;
@@ -68,6 +71,7 @@ fn beats(rival_row: usize, row: usize, settings: &[Setting], layout: &Layout) ->
     }
     let is_as_strong = layout.plan(rival_row).map(strength) == layout.plan(row).map(strength);
     let has_shorter_outages = rival.has_shorter_outages(setting);
+    // Outages decide between equally strong settings, if only one has clearly shorter ones.
     if is_as_strong && has_shorter_outages != setting.has_shorter_outages(rival) {
         return has_shorter_outages;
     }

@@ -13,7 +13,7 @@ use reports::facts::Facts;
 use runner::Finished;
 use std::path::Path;
 
-/// `directory`: that of the comparison.
+/// The trial that a run amounts to. Its report is named relative to the comparison's `directory`.
 pub fn from_run(finished: &Finished, directory: &Path) -> Trial {
     let (facts, verdict) = (&finished.facts, &finished.facts.verdict);
     let mirror = facts.mirror.as_ref().map(|mirror| mirror.figures());
@@ -21,15 +21,15 @@ pub fn from_run(finished: &Finished, directory: &Path) -> Trial {
     let duplicates =
         facts.sites().map(|(_, site)| Count::from_check(&site.verdict, Kind::Duplicate));
     let counts = facts.sites().map(|(_, site)| &site.verdict.counts);
-    let is_real =
+    let is_real_test =
         promise(facts, "real-test").is_some_and(|promise| promise.verdict == VerdictKind::Held);
-    let count = |count: Count| match count.lower_bound() {
-        _ if is_real => count,
-        // The fault may not have happened.
+    // Unless the run was a real test, the fault may not have happened: a count is a lower bound.
+    let qualified = |count: Count| match count.lower_bound() {
+        _ if is_real_test => count,
         0 => Count::Unknown,
         least => Count::AtLeast(least),
     };
-    let lost = count(facts.lost());
+    let lost = qualified(facts.lost());
     let skipped = Count::from_check(verdict, Kind::Skipped);
     let has_skipped = lost == Count::Known(0) && skipped.lower_bound() > 0;
     let outcome = match lost {
@@ -41,8 +41,9 @@ pub fn from_run(finished: &Finished, directory: &Path) -> Trial {
         _ => Outcome::TailLost,
     };
     let (kind, because) = judge(facts, has_skipped);
-    let longest =
-        |outages: &Option<Outages>| outages.as_ref().filter(|_| is_real).map(Outages::longest_ms);
+    let longest = |outages: &Option<Outages>| {
+        outages.as_ref().filter(|_| is_real_test).map(Outages::longest_ms)
+    };
     let page = finished.run.file("report.html");
     let trial = Trial {
         verdict: kind,
@@ -50,13 +51,13 @@ pub fn from_run(finished: &Finished, directory: &Path) -> Trial {
         outcome,
         reported: counts.map(|counts| counts.ok + counts.unacknowledged).sum(),
         lost: if has_skipped { skipped } else { lost },
-        duplicates: count(duplicates.chain([copied_again]).sum()),
+        duplicates: qualified(duplicates.chain([copied_again]).sum()),
         outage_ms: longest(&verdict.availability.writes),
         read_outage_ms: longest(&verdict.availability.reads),
         metadata_outage_ms: longest(&verdict.availability.metadata),
-        longest_phase: longest_phase(facts).filter(|_| is_real),
+        longest_phase: longest_phase(facts).filter(|_| is_real_test),
         course: course::measure(&finished.facts, &finished.record.brokers),
-        mirror: mirror.map(|figures| if is_real { figures } else { Default::default() }),
+        mirror: mirror.map(|figures| if is_real_test { figures } else { Default::default() }),
         program: None,
         report: page.strip_prefix(directory).unwrap_or(&page).display().to_string(),
     };
@@ -89,7 +90,7 @@ fn judge(facts: &Facts, has_skipped: bool) -> (VerdictKind, String) {
     (kind, because)
 }
 
-/// The program's records take the place of highwater's own.
+/// The trial with the figures of the user's program in place of those of highwater's clients.
 fn with_program(trial: Trial, facts: &Facts, report: &Report) -> Trial {
     let (verdict, faults) = (&facts.verdict, &report.faults);
     let is_conclusive = report.is_complete && verdict.verdict != VerdictKind::Unknown;
@@ -108,15 +109,15 @@ fn with_program(trial: Trial, facts: &Facts, report: &Report) -> Trial {
     }
 }
 
-/// Of the longest outage of writes.
+/// The longest phase of the longest outage of writes.
 fn longest_phase(facts: &Facts) -> Option<OutagePhase> {
     let incidents = facts.verdict.availability.incidents.iter();
     let write_outages = incidents.filter(|incident| incident.operation == Operation::Write);
     write_outages.max_by_key(|incident| incident.length_ms())?.longest_phase().cloned()
 }
 
-/// Records that were sent with acks=0 have no offsets, so the loss of those from the start of the
-/// baseline counts too.
+/// Whether a partition lost its log from offset 0. Records that were sent with acks=0 have no
+/// offsets, so a loss that spans the whole baseline counts too.
 fn has_lost_a_log(facts: &Facts) -> bool {
     let mut findings = facts.verdict.checks.iter().flat_map(|check| &check.findings);
     if findings.any(|finding| finding.kind == Kind::LostWrite && finding.first_offset == Some(0)) {

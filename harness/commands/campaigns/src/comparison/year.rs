@@ -34,11 +34,11 @@ pub fn unmeasured(failure: &Failure, columns: &[Column]) -> Option<String> {
 }
 
 fn setting_year(setting: &Setting, columns: &[Column], assumptions: &Assumptions) -> SettingYear {
-    let (mut failures, mut has_ranges) = (Vec::new(), true);
+    let (mut failures, mut has_enough_trials) = (Vec::new(), true);
     for failure in &assumptions.failures {
         let at = columns.iter().position(|column| column.name == failure.column);
         let cell = at.and_then(|at| setting.cells.get(at)).filter(|cell| !cell.trials.is_empty());
-        has_ranges &= cell.is_some_and(|cell| cell.outage_ms().shows_noise());
+        has_enough_trials &= cell.is_some_and(|cell| cell.outage_ms().shows_noise());
         failures.push(match cell {
             Some(cell) => failure_cost(cell, failure, assumptions),
             None => FailureCost {
@@ -56,7 +56,7 @@ fn setting_year(setting: &Setting, columns: &[Column], assumptions: &Assumptions
         downtime_s,
         nines: nines(downtime_s.known_part().mean).filter(|_| downtime_s.is_known()),
         lost,
-        slo: assumptions.budget_s().map(|budget_s| slo(downtime_s, budget_s, has_ranges)),
+        slo: assumptions.budget_s().map(|budget_s| slo(downtime_s, budget_s, has_enough_trials)),
         failures,
     }
 }
@@ -67,7 +67,7 @@ fn failure_cost(cell: &Cell, failure: &Failure, assumptions: &Assumptions) -> Fa
         cell.trials.iter().map(|trial| scaling.scale(trial)).unzip();
     let mut lost = Figure::mean_of(&losses);
     if cell.verdict() != Some(VerdictKind::Held) && !cell.has_loss() {
-        lost = scaling.unknown("no loss was found, but no promise that held rules one out");
+        lost = scaling.note_unknown("no loss was found, but no promise that held rules one out");
     }
     if !cell.outage_ms().shows_noise() {
         scaling.remarks.insert("fewer than 3 trials show neither the noise nor that an SLO is met");
@@ -79,11 +79,11 @@ fn failure_cost(cell: &Cell, failure: &Failure, assumptions: &Assumptions) -> Fa
     }
 }
 
-fn slo(downtime_s: Figure, budget_s: f64, has_ranges: bool) -> SloResult {
+fn slo(downtime_s: Figure, budget_s: f64, has_enough_trials: bool) -> SloResult {
     match downtime_s {
         _ if downtime_s.known_part().min > budget_s => SloResult::Missed,
         _ if downtime_s.known_part().max > budget_s => SloResult::AtRisk,
-        Figure::Known(_) if has_ranges => SloResult::Met,
+        Figure::Known(_) if has_enough_trials => SloResult::Met,
         _ => SloResult::Unknown,
     }
 }
@@ -110,6 +110,7 @@ fn notes(comparison: &Comparison, assumptions: &Assumptions) -> Vec<String> {
     notes.extend(used.map(|kind| format!("{} {}.", kind.column, kind.bias)));
     let is_named = |name| assumptions.failures.iter().any(|failure| failure.name == name);
     let unused = kinds::ALL.iter().filter(|kind| !is_used(kind.column) && !is_named(kind.name));
+    // Each name is followed by a comma, because the sentence continues.
     let unused: String = unused.flat_map(|kind| [kind.name, ", "]).collect();
     notes.push(format!("Not included: {unused}failures that overlap, and all other causes."));
     notes

@@ -29,9 +29,11 @@ pub struct Corpus {
     pub directory: PathBuf,
     /// A message for each file that cannot be used.
     pub skipped: Vec<String>,
-    /// The failures of earlier explorations, also skipped ones, without a round with a verdict.
+    /// The failures of earlier explorations that no round with a verdict has repeated yet. This
+    /// includes those whose files are skipped.
     pub unrepeated: BTreeSet<String>,
-    /// The states are those of replication, and say nothing about other subjects.
+    /// Whether steps that reach new states become entries. The states are those of replication, and
+    /// say nothing about other subjects.
     follows_states: bool,
     counts: Counts,
     entries: BTreeMap<String, Entry>,
@@ -40,6 +42,7 @@ pub struct Corpus {
     _lock: File,
 }
 
+/// The content of `coverage.json`.
 #[derive(Default, Serialize, Deserialize)]
 struct Counts {
     schema: String,
@@ -74,7 +77,7 @@ impl Corpus {
         };
         let files = fs::read_dir(&corpus.directory)?.flatten().map(|file| file.path());
         for path in BTreeSet::from_iter(files) {
-            if let Err(why) = corpus.read(&path) {
+            if let Err(why) = corpus.load_file(&path) {
                 let next = if path.ends_with(FILE) {
                     set_aside(&path)?;
                     "it is now coverage.json.skipped, and all states count as new"
@@ -90,7 +93,7 @@ impl Corpus {
         Ok(corpus)
     }
 
-    fn read(&mut self, path: &Path) -> Result<(), String> {
+    fn load_file(&mut self, path: &Path) -> Result<(), String> {
         let text = || fs::read_to_string(path).map_err(|error| error.to_string());
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if name == FILE {
@@ -129,18 +132,18 @@ impl Corpus {
     }
 
     pub fn due_failures(&self) -> Vec<Entry> {
-        self.by_uses(self.due.iter().map(|name| self.entries[name].clone()).collect())
+        self.sorted_by_uses(self.due.iter().map(|name| self.entries[name].clone()).collect())
     }
 
-    /// The entries without the failures, which would only be found again.
+    /// The entries, the least used first. Failures are left out: they would only be found again.
     pub fn least_used(&self, random: &mut Random) -> Vec<Entry> {
         let mut entries =
             Vec::from_iter(self.entries.values().filter(|entry| !entry.is_failure()).cloned());
         random.shuffle(&mut entries);
-        self.by_uses(entries)
+        self.sorted_by_uses(entries)
     }
 
-    fn by_uses(&self, mut entries: Vec<Entry>) -> Vec<Entry> {
+    fn sorted_by_uses(&self, mut entries: Vec<Entry>) -> Vec<Entry> {
         entries.sort_by_key(|entry| self.counts.uses.get(&entry.name).copied());
         entries
     }
@@ -154,13 +157,13 @@ impl Corpus {
     pub fn learn(&mut self, round: &Finished, failures: &[Failure]) -> Result<Novelty> {
         let Some(explored) = &round.explored else { return Ok(Novelty::default()) };
         let steps = fs::read_to_string(round.run.file(STEPS_FILE)).unwrap_or_default();
-        let name = |Failure { signature, .. }: &Failure| {
+        let entry_name = |Failure { signature, .. }: &Failure| {
             let name = signature.known.clone().unwrap_or_else(|| signature.to_string());
             file_name(&format!("{}{name}", entry::FAILURE))
         };
-        if let Some(name) =
-            failures.iter().map(name).find(|candidate| !self.entries.contains_key(candidate))
-        {
+        let new_failure =
+            failures.iter().map(entry_name).find(|name| !self.entries.contains_key(name));
+        if let Some(name) = new_failure {
             self.add(&name, &steps)?;
         } else if failures.is_empty()
             && self.follows_states
@@ -197,7 +200,8 @@ impl Corpus {
         Some((recipe, *states.last()?))
     }
 
-    /// A round that took no step, or whose settings promise nothing, gives no entry.
+    /// Adds an entry with this plan, and writes its file. A round that took no step, or whose
+    /// settings promise nothing, gives no entry.
     fn add(&mut self, name: &str, text: &str) -> Result<()> {
         let entry = match Entry::parse(name, text) {
             Ok(entry) => entry,
@@ -209,7 +213,9 @@ impl Corpus {
             Err(_) => return Ok(()),
         };
         let path = self.directory.join(format!("{name}.toml"));
-        if self.entries.insert(name.into(), entry).is_none() && path.exists() {
+        let is_new = self.entries.insert(name.into(), entry).is_none();
+        // A file without an entry is one that was skipped.
+        if is_new && path.exists() {
             set_aside(&path)?;
         }
         store::replace_file(&path, text.as_bytes())

@@ -20,12 +20,14 @@ use store::{RunDir, Store};
 pub struct Journal {
     exploration: Exploration,
     directory: RunDir,
-    /// Of earlier explorations, and of this one.
+    /// The coverage of earlier explorations.
     earlier: Coverage,
+    /// The coverage of this exploration.
     coverage: Coverage,
     first_seen_ms: BTreeMap<State, u64>,
+    /// The states that the plans so far can reach, and those that any round has seen.
     possible: BTreeSet<State>,
-    /// What no round so far has checked.
+    /// What no round so far has checked. `None`: no round has finished.
     never_checked: Option<Vec<String>>,
     /// The allowed faults that no round so far has confirmed.
     never_injected: Vec<&'static str>,
@@ -90,13 +92,17 @@ impl Journal {
     ) -> &Round {
         let (verdict, path) = (&finished.facts.verdict, finished.run.path());
         let run = path.strip_prefix(self.directory.path()).unwrap_or(path).display().to_string();
-        (1..).zip(failures).for_each(|(nth, failure)| self.add_failure(failure, nth, &run));
+        for (nth, failure) in (1..).zip(failures) {
+            self.add_failure(failure, nth, &run);
+        }
+
         let weaker = verdict
             .weaker_defaults
             .iter()
             .map(|setting| format!("topics with the cluster's weaker default {setting}"));
         let unchecked = Vec::from_iter(weaker.chain(verdict.not_checked.iter().cloned()));
         self.never_checked.get_or_insert(unchecked.clone()).retain(|gap| unchecked.contains(gap));
+
         let on_b = finished.facts.cluster_b().into_iter().flat_map(|b| &b.verdict.faults);
         let on_workers = finished.facts.mirror.as_ref().map_or(&[][..], |mirror| &mirror.faults);
         let beyond_a = on_b.chain(on_workers).filter(|fault| fault.confirmed_ms.is_some());
@@ -104,6 +110,7 @@ impl Journal {
         let confirmed = on_a.chain(beyond_a.clone());
         self.never_injected.retain(|name| confirmed.clone().all(|fault| fault.name != *name));
         self.never_hit = self.never_hit.and(missed_part(self.subject, &verdict.faults, on_workers));
+
         let suspicion = suspicion(finished, round.is_cluster_reused);
         self.add(Round {
             verdict: verdict.verdict,
@@ -194,7 +201,8 @@ impl Journal {
         self.directory.write("report.html", exploration::render(&self.exploration).as_bytes())
     }
 
-    /// Without this, a result without findings would suggest that earlier failures are gone.
+    /// Lists the failures of earlier explorations that this one has not repeated. A result without
+    /// findings would otherwise suggest that they are gone.
     pub fn add_unrepeated(&mut self, corpus: &Corpus) {
         self.exploration.omits_earlier_failures = !corpus.unrepeated.is_empty();
         for name in &corpus.unrepeated {
@@ -203,7 +211,7 @@ impl Journal {
         }
     }
 
-    /// The caller gets the findings even if they cannot be written.
+    /// Writes the final result, and returns it even if it cannot be written.
     pub fn finish(mut self, incomplete: Option<String>, duration_ms: u64) -> Exploration {
         (self.exploration.incomplete, self.exploration.duration_ms) = (incomplete, duration_ms);
         if let Err(error) = self.write() {

@@ -35,7 +35,7 @@ const SHARE_GROUPS: &str = "name = 'share-groups'\nrate = '300/s'\nconsumers = 4
 const WORKLOADS: [&str; 9] =
     [QUEUE, QUEUE, QUEUE, GROUPS, GROUPS, TRANSACTIONS, TRANSACTIONS, EXACTLY_ONCE, SHARE_GROUPS];
 
-/// The first is the default of the Java client.
+/// The values of `batch.size`. The first is the default of the Java client.
 const BATCH_BYTES: [u64; 4] = [16 << 10, 16 << 10, 32 << 10, 64 << 10];
 /// What the producers of a client's round send, at most. A stalled connection carries less.
 const BYTES_PER_SECOND: u64 = 3 << 20;
@@ -53,13 +53,14 @@ const COMPRESSION: &[Feature] = &[
     (20, "properties.'compression.type' = 'lz4'"),
 ];
 
-/// Topics, and the partitions of each. A request has at most one batch for each partition of its
-/// broker. With fewer, it fits into the buffers of the sockets, and is never half sent.
+/// The number of topics, and of the partitions of each, that strain a client. A request has at most
+/// one batch for each partition of its broker. With fewer partitions, it fits into the buffers of
+/// the sockets, and is never half sent.
 const STRAINED_TOPICS: [(u64, u32); 3] = [(4, 24), (2, 48), (3, 48)];
 
-/// Of a request and of a send. Most faults outlast them.
+/// The timeouts of a request and of a send for a strained client. Most faults outlast them.
 const SHORT_TIMEOUTS_MS: [(u32, u32); 3] = [(1_500, 2_000), (2_000, 2_500), (3_000, 3_500)];
-/// The last are nearly the defaults of the Java client.
+/// The same timeouts for other rounds. The last are nearly the defaults of the Java client.
 const OTHER_TIMEOUTS_MS: [(u32, u32); 3] = [(1_000, 1_500), (1_500, 20_000), (30_000, 50_000)];
 
 /// Segments are uploaded every few seconds, and the retention deletes them within a round.
@@ -151,12 +152,14 @@ fn for_client(random: &mut Random, target: &Target) -> Load {
     let has_transactions = [TRANSACTIONS, EXACTLY_ONCE].contains(&kind);
     let mut workload = parse(kind);
     let batch_bytes = pick(random, &BATCH_BYTES);
-    // Each fills a batch; some exceed one; many fit into one.
+    // The sizes of records, and their mean: each record fills a batch, or some exceed one, or many
+    // fit into one.
     let filling = (format!("{}B", batch_bytes * 5 / 8), batch_bytes * 5 / 8);
     let mixed = (format!("64B..{}B", 2 * batch_bytes), batch_bytes / 3);
+    let small = ("256B".to_string(), 256);
     let (sizes, mean_bytes) = match (is_strained, random.below(4)) {
         (true, 1..) => filling,
-        (false, 2..) => ("256B".into(), 256),
+        (false, 2..) => small,
         _ => mixed,
     };
     set(&mut workload, &format!("record_bytes = '{sizes}'"));
@@ -225,7 +228,8 @@ fn for_mirror(random: &mut Random) -> Load {
     Load { topic, workload }
 }
 
-/// In `percent` of the draws. The longer idle times outlast a fetch request and a segment.
+/// Makes the producers send in bursts, in `percent` of the draws. The longer idle times outlast a
+/// fetch request and a segment.
 fn add_bursts(workload: &mut Table, random: &mut Random, percent: u64) {
     if chance(random, percent) {
         let (burst, idle) = (pick(random, &["1s", "2s", "5s"]), pick(random, &["700ms", "3s"]));
@@ -233,12 +237,14 @@ fn add_bursts(workload: &mut Table, random: &mut Random, percent: u64) {
     }
 }
 
-/// With more requests, librdkafka itself writes records twice. Only their batches show that, and
-/// the remote tier is not read.
+/// Allows only one request in flight. With more, librdkafka itself writes records twice. Only their
+/// batches show that, and the remote tier is not read.
 fn avoid_duplicates(workload: &mut Table) {
     set(workload, "in_flight = 1");
 }
 
+/// Gives sends a timeout that outlasts outages, unless the plan has its own or uses transactions.
+///
 /// After a send has expired, librdkafka writes others twice, which would hide the duplicates of a
 /// broker. The timeout of a transaction limits that of its sends, and has to stay short.
 pub fn outlast_outages(tables: &mut Table, plan: &Plan) {

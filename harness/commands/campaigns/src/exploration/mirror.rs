@@ -53,11 +53,11 @@ const PROPERTIES: &[Feature] = &[
     (20, "'A.consumer.max.poll.records' = 50"),
 ];
 
-/// Before it, MirrorMaker has neither exactly-once nor several workers.
+/// The release with KIP-710. Before it, MirrorMaker has neither exactly-once nor several workers.
 const KIP_710: (u32, u32) = (3, 5);
-/// Until another worker has taken over: the session, the rebalance, and the start of the tasks.
+/// The time until another worker has taken over: the session, the rebalance, and its tasks' start.
 const TAKEOVER_MS: u64 = 9_000;
-/// From the start of a worker's process until its tasks run.
+/// The time from the start of a worker's process until its tasks run.
 const START_MS: u64 = 8_000;
 
 /// The table `[mirror]`.
@@ -67,7 +67,7 @@ pub fn settings(random: &mut Random, target: &Target) -> Table {
     if has_kip_710 {
         add(&mut mirror, random, &[(95, "workers = 2"), (10, "workers = 3")]);
     }
-    // The user's file is the subject of the test.
+    // If the user has given a configuration, it is the subject of the test, and is not varied.
     if target.base.mirror_maker().is_some_and(|maker| maker.config.is_none()) {
         add(&mut mirror, random, &[(50, "read_committed = true"), (15, "naming = 'identity'")]);
         if has_kip_710 && chance(random, 20) {
@@ -85,18 +85,20 @@ pub fn recipes(random: &mut Random, target: &Target, workers: u32, run_ms: u64) 
     let allowed = |entries: &[Entry]| {
         Vec::from_iter(entries.iter().copied().filter(|entry| target.allows(entry.fault)))
     };
-    let (on_worker, on_broker) = (allowed(ON_WORKER), allowed(ON_BROKER));
+    let (worker_faults, broker_faults) = (allowed(ON_WORKER), allowed(ON_BROKER));
     let (mut text, mut from_ms) = (String::new(), random.between(500, 2_000));
     for number in 1.. {
         let worker = format!("w{}", random.between(1, workers.into()));
-        let Some(on_worker) = Episode::draw(random, &on_worker, worker, TAKEOVER_MS) else { break };
+        let Some(on_worker) = Episode::draw(random, &worker_faults, worker, TAKEOVER_MS) else {
+            break;
+        };
         if number > 1 && from_ms + on_worker.duration_ms > run_ms {
             break;
         }
         text += &on_worker.recipe(ClusterName::Mirror, number, from_ms);
         let broker = format!("n{}", random.between(1, 3));
         if chance(random, 25)
-            && let Some(on_broker) = Episode::draw(random, &on_broker, broker, TAKEOVER_MS / 4)
+            && let Some(on_broker) = Episode::draw(random, &broker_faults, broker, TAKEOVER_MS / 4)
         {
             let later_ms =
                 random.below(on_worker.duration_ms.min(run_ms.saturating_sub(from_ms)).max(1));
@@ -111,13 +113,13 @@ pub fn recipes(random: &mut Random, target: &Target, workers: u32, run_ms: u64) 
 struct Episode {
     node: String,
     steps: Vec<String>,
-    /// Until the node has recovered, approximately.
+    /// The approximate time until the node has recovered.
     duration_ms: u64,
 }
 
 impl Episode {
-    /// `takeover_ms`: after a fault of this duration, other nodes have the work of this one.
-    /// `None`: there are no entries.
+    /// Draws one or two faults on the node. After a fault of `takeover_ms`, other nodes have taken
+    /// over its work. `None`: there are no entries.
     fn draw(
         random: &mut Random,
         entries: &[Entry],

@@ -15,7 +15,8 @@ use plan::{Flush, Needs, Plan, TargetKind};
 use reports::formatting::counted;
 use toml::Table;
 
-/// The user's overrides and the target's release may rule out most combinations.
+/// The most draws for one round. The user's overrides and the target's release may rule out most
+/// combinations.
 const DRAWS_MAX: usize = 100;
 /// The share of rounds that begin with an entry of the corpus.
 const ENTRY_PERCENT: u64 = 35;
@@ -35,8 +36,9 @@ pub struct Planner<'a> {
     target: &'a Target,
     random: Random,
     cluster: ClusterSettings,
-    /// Until the cluster gets other settings.
+    /// The number of rounds until the cluster gets other settings.
     rounds_left: u32,
+    /// Whether the last round repeated a failure of an earlier exploration.
     has_repeated_failure: bool,
 }
 
@@ -68,8 +70,8 @@ impl<'a> Planner<'a> {
         Pace { run_ms, rounds_per_cluster }
     }
 
-    /// `left_ms`: the longest time with faults. Failures of earlier explorations get every second
-    /// round, until each was repeated.
+    /// Plans the next round, with at most `left_ms` of faults. Failures of earlier explorations get
+    /// every second round, until each was repeated.
     pub fn next(&mut self, corpus: &mut Corpus, left_ms: u64) -> Result<PlannedRound> {
         let mut entries =
             if self.has_repeated_failure { Vec::new() } else { corpus.due_failures() };
@@ -88,20 +90,23 @@ impl<'a> Planner<'a> {
                 corpus.count_use(entry);
                 round
             }
-            None => self.drawn(left_ms)?,
+            None => self.draw_round(left_ms)?,
         };
         self.rounds_left -= 1;
         Ok(round)
     }
 
-    pub fn drawn(&mut self, left_ms: u64) -> Result<PlannedRound> {
+    /// Draws rounds without an entry of the corpus until one is possible. If many draws fail on the
+    /// present cluster, the further ones get new clusters.
+    pub fn draw_round(&mut self, left_ms: u64) -> Result<PlannedRound> {
         let (mut draws, mut refusal) = (0, None);
         loop {
             let is_new = self.rounds_left == 0 || draws > DRAWS_MAX / 4;
             let new = is_new.then(|| ClusterSettings::draw(&mut self.random, self.target));
             match self.draw_on(new, self.pace().run_ms.min(left_ms)) {
                 Ok(round) => return Ok(round),
-                // The last draw may fail only because of its own settings.
+                // An earlier refusal is reported, because the last draw may have failed only
+                // because of its own settings.
                 Err(error) if draws == DRAWS_MAX => return Err(refusal.unwrap_or(error)),
                 Err(error) if error.is::<Refused>() => refusal = Some(error),
                 Err(_) => {}
@@ -110,13 +115,14 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// Draws one round for the `new` cluster, or else for the present one.
     fn draw_on(&mut self, new: Option<ClusterSettings>, run_ms: u64) -> Result<PlannedRound> {
         let (target, random) = (self.target, &mut self.random);
         let mut tables = load::draw(random, new.as_ref().unwrap_or(&self.cluster), target);
         let mut steps = Table::new();
         if target.subject == Subject::Mirror {
             tables.extend(mirror::settings(random, target));
-            // The user may have fixed their number.
+            // The user may have fixed the number of workers.
             let plan = target.load(&format!("{HEAD}\n{tables}"))?;
             let workers = plan.mirror_maker().map_or(1, |maker| maker.workers);
             let run_ms = target.fixed_run_ms().unwrap_or(run_ms);
@@ -125,17 +131,17 @@ impl<'a> Planner<'a> {
         self.round_on(new, tables, steps, run_ms)
     }
 
-    /// `None`: the target cannot run the entry.
+    /// A round that begins with the entry's steps. `None`: the target cannot run the entry.
     fn beginning_with(&mut self, entry: &Entry, left_ms: u64) -> Option<PlannedRound> {
         // The load goes on while the nodes return from the entry's last faults.
         let least_ms = self.pace().run_ms;
         let run_ms = least_ms.max(entry.run_ms + least_ms / 3).min(left_ms);
         let (kind, steps) = (self.target.kind(), entry.steps());
-        let mut own = ClusterSettings::with(entry.cluster(kind), self.target);
+        let mut own = ClusterSettings::from_keys(entry.cluster(kind), self.target);
         own.storage = entry.needs.iter().copied().filter(|need| !own.has(*need)).collect();
-        // In the order in which they are tried. `None`: the present cluster.
+        // The clusters in the order in which they are tried. `None`: the present cluster.
         let mut clusters = Vec::new();
-        // The simulation has up to eight nodes, and each would be a virtual machine.
+        // Entries from the simulation have up to eight nodes, and each would be a JVM.
         if kind == TargetKind::Kafka && !entry.is_failure() {
             if self.rounds_left > 0 && entry.needs.iter().all(|need| self.cluster.has(*need)) {
                 clusters.push(None);
@@ -151,7 +157,8 @@ impl<'a> Planner<'a> {
         None
     }
 
-    /// A round on a new cluster, which replaces the present one, or else on the present one.
+    /// Completes the load in `tables` and the fixed `steps` to a round, by adding the faults from
+    /// which the explorer may choose. A `new` cluster replaces the present one if that succeeds.
     fn round_on(
         &mut self,
         new: Option<ClusterSettings>,
@@ -164,17 +171,17 @@ impl<'a> Planner<'a> {
         let plan = target.load(&format!("{HEAD}\n{tables}"))?;
         ensure!(target.has_features_of(&plan), "{} lacks a feature of the workload", target.name);
         load::outlast_outages(&mut tables, &plan);
-        tables.extend(settings::frame(target, &plan.target, run_ms));
-        let settings = format!("{HEAD}\n{tables}");
+        tables.extend(settings::time_and_limits(target, &plan.target, run_ms));
+        let without_faults = format!("{HEAD}\n{tables}");
         tables.extend(steps.clone());
-        let opening = format!("{HEAD}\n{tables}");
-        let plan = target.load(&opening)?;
+        let with_steps = format!("{HEAD}\n{tables}");
+        let plan = target.load(&with_steps)?;
         ensure!(
             target.has_features_of(&plan) && target.allows_faults_of(&plan, &steps.to_string()),
             "a step is not possible"
         );
         let mix = explorer::repertoire(&plan, target.subject, |mix| {
-            target.load(&format!("{settings}{mix}")).is_ok_and(|plan| {
+            target.load(&format!("{without_faults}{mix}")).is_ok_and(|plan| {
                 target.allows_faults_of(&plan, mix)
                     && plan.needs().into_iter().all(|need| cluster.has(need))
             })
@@ -187,7 +194,7 @@ impl<'a> Planner<'a> {
             return Err(Refused::could_not_run(why).into());
         }
         let has_episodes = !has_worker_faults || chance(&mut self.random, SOURCE_FAULTS_PERCENT);
-        let text = if has_episodes { opening + &mix } else { opening };
+        let text = if has_episodes { with_steps + &mix } else { with_steps };
         let plan = target.load(&text)?;
         if let Some(new) = new {
             (self.cluster, self.rounds_left) = (new, self.pace().rounds_per_cluster);
@@ -197,7 +204,7 @@ impl<'a> Planner<'a> {
 }
 
 impl PlannedRound {
-    /// `transactions, brokers ×3 + 1 controller, compacted`
+    /// Its notable settings, such as `transactions, brokers ×3 + 1 controller, compacted`.
     pub fn description(&self) -> String {
         let Plan { target, topic, workload, mirror, .. } = &self.plan;
         let workers = self.plan.mirror_maker().map_or(0, |maker| maker.workers);
@@ -250,7 +257,7 @@ mod tests {
         assert_eq!(workloads.len(), 5);
     }
 
-    /// Unlike [`Planner::drawn`], this does not pass over a draw that is invalid.
+    /// Unlike [`Planner::draw_round`], this does not pass over a draw that is invalid.
     fn rounds(subject: Subject, faults: &[String]) -> Vec<Plan> {
         let target = Target::offline(Some(subject), Vec::new(), faults).expect("valid");
         let mut planner = Planner::new(&target, 1);

@@ -6,14 +6,16 @@ use reports::exploration::{Exploration, Finding, Round};
 use std::fs;
 use std::path::Path;
 
-/// The first rounds that keep everything: of each finding, of those that need attention, and of
-/// the others without a verdict.
+/// So many of the first rounds of each finding keep all their files.
 const ROUNDS_PER_FINDING: usize = 3;
+/// So many of the first rounds that need attention keep all their files, and so many of the first
+/// ones without a verdict.
 const DOUBTFUL_ROUNDS: usize = 10;
-/// The last rounds that keep their reports and plans.
+/// So many of the last rounds keep their reports and plans.
 const WITH_REPORTS: usize = 50;
 
-/// To be called after each round. What cannot be removed only takes space.
+/// Removes the files that the last round has made unnecessary; to be called after each round.
+/// Errors are ignored: what cannot be removed only takes space.
 pub fn apply(exploration: &mut Exploration, directory: &Path) {
     let last = exploration.rounds.len();
     if let Some(run) = &exploration.rounds[last - 1].run
@@ -29,6 +31,7 @@ pub fn apply(exploration: &mut Exploration, directory: &Path) {
     }
 }
 
+/// Whether the round with this number, counted from 1, keeps all its files.
 fn is_evidence(exploration: &Exploration, number: usize) -> bool {
     let rounds = &exploration.rounds[..number];
     let is_early = |is_such: fn(&Round) -> bool| {

@@ -10,7 +10,8 @@ use model::random::Random;
 use plan::{Needs, TargetKind};
 use toml::Table;
 
-/// Background work that takes minutes by default has to happen within a round.
+/// The keys of `[target]` for every local cluster. Background work that takes minutes by default
+/// has to happen within a round.
 const EVERY_CLUSTER: &str = r#"
 profile = "fast"
 cuts = "proxy"
@@ -51,8 +52,8 @@ pub struct ClusterSettings {
 }
 
 impl ClusterSettings {
-    /// With these keys of `[target]`.
-    pub fn with(keys: Table, target: &Target) -> ClusterSettings {
+    /// The common settings, with these further keys of `[target]`. An external cluster gets none.
+    pub fn from_keys(keys: Table, target: &Target) -> ClusterSettings {
         let mut table = Table::new();
         if !target.is_external() {
             set(&mut table, EVERY_CLUSTER);
@@ -65,8 +66,8 @@ impl ClusterSettings {
     pub fn draw(random: &mut Random, target: &Target) -> ClusterSettings {
         let mut keys = parse("nodes = 3\ncontrollers = 1");
         match target.subject {
-            Subject::Replication => return ClusterSettings::draw_any(random, target),
-            // The processors are needed for the subject.
+            Subject::Replication => return ClusterSettings::draw_for_replication(random, target),
+            // The cluster stays small, because the client or the mirror needs the processors.
             Subject::Client | Subject::Mirror => {}
             Subject::Tiers => {
                 let mut properties = Table::new();
@@ -75,13 +76,13 @@ impl ClusterSettings {
             }
         }
         let is_tiered = target.subject == Subject::Tiers;
-        ClusterSettings { is_tiered, ..ClusterSettings::with(keys, target) }
+        ClusterSettings { is_tiered, ..ClusterSettings::from_keys(keys, target) }
     }
 
-    fn draw_any(random: &mut Random, target: &Target) -> ClusterSettings {
+    fn draw_for_replication(random: &mut Random, target: &Target) -> ClusterSettings {
         let is_bundled = target.kind() == TargetKind::Bundled;
         let nodes = pick(random, &[3, 3, 3, 4]);
-        // Each controller of Apache Kafka is another virtual machine.
+        // Each controller of Apache Kafka is another JVM.
         let controllers = if chance(random, if is_bundled { 50 } else { 15 }) { 3 } else { 1 };
         let mut keys = parse(&format!("nodes = {nodes}\ncontrollers = {controllers}"));
         add(&mut keys, random, &[(15, "log_dirs = 2")]);
@@ -102,7 +103,7 @@ impl ClusterSettings {
             _ => Vec::new(),
         };
         let is_tiered = target.has_tiers && chance(random, 20);
-        ClusterSettings { storage, is_tiered, ..ClusterSettings::with(keys, target) }
+        ClusterSettings { storage, is_tiered, ..ClusterSettings::from_keys(keys, target) }
     }
 
     /// The same with three brokers and one controller.
@@ -112,12 +113,14 @@ impl ClusterSettings {
         smallest
     }
 
+    /// Whether the cluster meets a need. Only the file systems differ between clusters.
     pub fn has(&self, need: Needs) -> bool {
         ![Needs::Disks, Needs::Fuse].contains(&need) || self.storage.contains(&need)
     }
 }
 
-/// The profile sets these only for the workloads that need them, but a cluster serves all.
+/// The brokers' timeouts for consumer groups (KIP-848) and share groups. The profile sets these
+/// only for the workloads that need them, but a cluster serves all.
 fn group_timeouts(target: &Target) -> Table {
     let workloads = ["name = 'groups'\ngroup_protocol = 'consumer'", "name = 'share-groups'"];
     let load =
@@ -130,7 +133,7 @@ fn group_timeouts(target: &Target) -> Table {
 }
 
 /// The `[time]` and the `[limits]` of a round. An external cluster keeps the limit of its owner.
-pub fn frame(target: &Target, cluster: &plan::Target, run_ms: u64) -> Table {
+pub fn time_and_limits(target: &Target, cluster: &plan::Target, run_ms: u64) -> Table {
     // A late send in the baseline leaves a round without a verdict, and latency is not its subject.
     let mut time = parse(&format!("run = '{run_ms}ms'\ndeadline = '5s'\nheal = '1m'"));
     set(
@@ -141,14 +144,14 @@ pub fn frame(target: &Target, cluster: &plan::Target, run_ms: u64) -> Table {
             TargetKind::External => "baseline = '6s'",
         },
     );
-    // Virtual machines start while the load runs already.
+    // JVMs start while the load runs already.
     if target.subject != Subject::Replication {
         set(&mut time, "warm_up = '30s'\ncheck = '1m'");
     }
-    let mut frame = within("time", time);
-    if let Some(damaged) = if target.is_external() { cluster.damaged } else { Some(cluster.nodes) }
-    {
-        set(&mut frame, &format!("limits.damaged = {damaged}"));
+    let mut tables = within("time", time);
+    let damaged_max = if target.is_external() { cluster.damaged } else { Some(cluster.nodes) };
+    if let Some(damaged) = damaged_max {
+        set(&mut tables, &format!("limits.damaged = {damaged}"));
     }
-    frame
+    tables
 }

@@ -8,7 +8,7 @@ use model::verdict::{Promise, Verdict, VerdictKind};
 use reports::facts::{Facts, Mirror};
 use runner::Finished;
 
-/// `None`: the round is not suspect.
+/// Why the round is suspect. `None`: it is not.
 pub fn suspicion(finished: &Finished, is_cluster_reused: bool) -> Option<String> {
     let Finished { facts, record, .. } = finished;
     if facts.verdict.verdict == VerdictKind::Broken {
@@ -55,6 +55,7 @@ fn is_unknown(promise: &&Promise) -> bool {
     promise.verdict == VerdictKind::Unknown
 }
 
+/// What is missing for the first open obligation that suggests a failure.
 fn suspect_gap(verdict: &Verdict, is_cluster_reused: bool) -> Option<&str> {
     let obligations = verdict.obligations.iter();
     let mut suspect = obligations.filter(|open| suggests_failure(open.claim, is_cluster_reused));

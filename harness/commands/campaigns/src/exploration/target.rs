@@ -21,14 +21,14 @@ pub const HEAD: &str = "schema = 1\nname = \"round\"\n";
 /// Changes to the round's own topic. An external cluster gets them unless its owner names faults.
 const ON_OWN_TOPIC: [FaultName; 3] =
     [FaultName::ElectPreferred, FaultName::TransferLeadership, FaultName::DeleteRecords];
-/// What it gets in addition if highwater's scripts reach its nodes.
+/// What an external cluster gets in addition if highwater's scripts reach its nodes.
 const BY_SCRIPTS: [FaultName; 3] = [FaultName::Kill, FaultName::Terminate, FaultName::Stall];
 
 /// The major and minor number of a release of Apache Kafka.
 type Release = (u32, u32);
-/// Has none of the features that a release has added.
+/// Stands for software without any of the features that releases have added.
 const OLDEST: Release = (0, 0);
-/// Has all of them, as the bundled broker does.
+/// Stands for software with the features of all releases, such as the bundled broker.
 const NEWEST: Release = (u32::MAX, 0);
 
 /// The cluster and the subject that are explored, with the faults that are allowed and possible.
@@ -43,21 +43,25 @@ pub struct Target {
     present: Present,
     /// The release whose features it has. For an external cluster, none is assumed.
     release: Release,
+    /// The release of MirrorMaker.
     pub(super) mirror_release: Release,
+    /// Whether rounds on replication may draw tiered storage.
     pub(super) has_tiers: bool,
-    /// `None`: all.
+    /// The faults that may be injected. `None`: all.
     pub(super) allowed: Option<Vec<FaultName>>,
     /// What this machine cannot provide.
     lacking: Vec<Needs>,
     /// Whether an external cluster admits the faults with this text.
     admitted: RefCell<BTreeMap<String, bool>>,
-    /// By the reason, the faults that were left out.
+    /// The faults and features that were left out, grouped by the reason.
     left_out: RefCell<BTreeMap<String, BTreeSet<&'static str>>>,
 }
 
 impl Target {
-    /// `subject`: by default, what the overrides name. `faults`: the names of the only faults to
-    /// inject, if any. May need the network, and may enter a mount namespace.
+    /// Finds the software or the cluster that the overrides name, and what it supports. May need
+    /// the network, and may enter a mount namespace.
+    ///
+    /// Without a `subject`, the overrides decide it. If `faults` names any, no others are used.
     ///
     /// # Errors
     /// The options are invalid, or the software or the cluster is not available.
@@ -78,7 +82,7 @@ impl Target {
             Found::Local { kafka: Some(kafka), .. } => {
                 target.name = format!("Apache Kafka {}", kafka.distribution.version);
                 target.release = kafka.distribution.release();
-                // Tiered storage is ready for production since then.
+                // Tiered storage is ready for production since Kafka 3.9.
                 target.has_tiers = target.subject == Subject::Replication
                     && target.is_since((3, 9))
                     && target.fetch_object_store(progress);
@@ -89,7 +93,7 @@ impl Target {
         notes.iter().for_each(|line| note!("{line}"));
         target.present = present;
         target.base = target.load(HEAD)?;
-        target.name_subject()?;
+        target.add_subject_to_name()?;
         if !target.is_external() {
             let lacks = |need: &Needs| isolation::provide(*need, target.kind()).is_err();
             target.lacking = Needs::ALL.into_iter().filter(lacks).collect();
@@ -117,7 +121,7 @@ impl Target {
         let defects = base.target.defects.iter().map(|defect| format!(" with {defect}"));
         Ok(Target {
             name: format!("bundled{}", defects.collect::<String>()),
-            allowed: allowed(&base.target, faults)?,
+            allowed: allowed_faults(&base.target, faults)?,
             subject,
             base,
             overrides,
@@ -131,8 +135,9 @@ impl Target {
         })
     }
 
-    /// Each subject, and each release of it, has a name and so a corpus of its own.
-    fn name_subject(&mut self) -> Result<()> {
+    /// Adds the subject to the name, so that each subject and each release of it has a corpus
+    /// of its own.
+    fn add_subject_to_name(&mut self) -> Result<()> {
         let subject = match self.subject {
             Subject::Replication => return Ok(()),
             Subject::Client => match &self.base.workload.client {
@@ -143,7 +148,7 @@ impl Target {
             Subject::Tiers => "tiered storage".to_string(),
             Subject::Mirror => {
                 let release = targets::mirror::release(&self.base)?.unwrap_or_default();
-                self.mirror_release = minor(&release).unwrap_or(self.mirror_release);
+                self.mirror_release = major_and_minor(&release).unwrap_or(self.mirror_release);
                 format!("MirrorMaker {release}")
             }
         };
@@ -156,6 +161,7 @@ impl Target {
         !self.base.application.sources.is_empty()
     }
 
+    /// Returns whether the fetch succeeded. If not, tiered storage is noted as left out.
     fn fetch_object_store(&self, progress: ProgressMode) -> bool {
         let tiered = self.load(&format!("{HEAD}topic.tiered = true"));
         let fetched = tiered.and_then(|plan| runner::fetch(&plan, progress));
@@ -191,12 +197,13 @@ impl Target {
         self.overrides.iter().any(|given| given.key == "time.run").then_some(self.base.time.run.0)
     }
 
-    /// The user's overrides take precedence over the text.
+    /// Loads the plan of a round. The user's overrides take precedence over the text.
     pub(super) fn load(&self, text: &str) -> Result<Plan> {
         load(text, &self.overrides, &self.present)
     }
 
-    /// Whether it has the features of the plan. Those that the user has asked for are tried.
+    /// Whether the software has the features of the plan. Those that the user has asked for are
+    /// tried in any case.
     pub(super) fn has_features_of(&self, plan: &Plan) -> bool {
         let first_release = |plan: &Plan| match plan.workload.name {
             WorkloadName::ShareGroups | WorkloadName::Streams => (4, 2),
@@ -220,7 +227,7 @@ impl Target {
     fn has_client_for(&self, plan: &Plan) -> bool {
         let has_kip_848 = match &plan.workload.client {
             Client::Librdkafka => return true,
-            Client::Java(Some(release)) => minor(release) >= Some((4, 0)),
+            Client::Java(Some(release)) => major_and_minor(release) >= Some((4, 0)),
             Client::Java(None) | Client::FranzGo => true,
             Client::Command(_) => false,
         };
@@ -291,7 +298,7 @@ impl Target {
     }
 }
 
-fn minor(release: &str) -> Option<Release> {
+fn major_and_minor(release: &str) -> Option<Release> {
     plan::release_numbers(release).map(|[major, minor, _]| (major, minor))
 }
 
@@ -337,7 +344,11 @@ fn load(text: &str, overrides: &[Override], present: &Present) -> Result<Plan> {
     Ok(loaded.map_err(invalid)?.plan)
 }
 
-fn allowed(target: &plan::Target, named: &[String]) -> Result<Option<Vec<FaultName>>, Refused> {
+/// The faults that the user has named, or else the default for this target. `None`: all.
+fn allowed_faults(
+    target: &plan::Target,
+    named: &[String],
+) -> Result<Option<Vec<FaultName>>, Refused> {
     let parse = |name: &String| {
         FaultName::ALL.into_iter().find(|known| known.as_str() == name).ok_or_else(|| {
             let known = FaultName::ALL.into_iter().map(|known| known.as_str());

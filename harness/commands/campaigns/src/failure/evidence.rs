@@ -30,7 +30,7 @@ const MESSAGES: [&str; 8] = [
     EMPTY_SNAPSHOT,
     MARKER_SKIPPED,
 ];
-/// Enough for the top of a stack trace.
+/// An entry gets no further lines beyond this length, which is enough for the top of a stack trace.
 const ENTRY_BYTES_MAX: usize = 2_000;
 
 #[derive(Default)]
@@ -47,18 +47,18 @@ pub struct Evidence<'a> {
     pub is_tiered: bool,
     pub faults: &'a [FaultRecord],
     pub observations: &'a [Observation],
-    /// By node name.
+    /// The broker ids by node name.
     pub brokers: BTreeMap<String, i32>,
-    /// Oldest first.
+    /// The entries of the brokers' logs that have one of the `MESSAGES`, oldest first.
     pub entries: Vec<LogEntry>,
 }
 
 #[derive(Clone, Copy, Default)]
 pub struct MirrorEvidence<'a> {
-    /// `MirrorMaker 4.3.1, 2 workers`
+    /// For example `MirrorMaker 4.3.1, 2 workers`.
     pub name: &'a str,
     pub has_duplicates: bool,
-    /// On its workers.
+    /// The faults on its workers.
     pub faults: &'a [FaultRecord],
 }
 
@@ -70,7 +70,8 @@ pub struct LogEntry {
 }
 
 impl<'a> Evidence<'a> {
-    /// A log that cannot be read only leaves a known finding unrecognised.
+    /// Collects the evidence of a run. A broker's log that cannot be read only leaves a known
+    /// finding unrecognised.
     pub fn read(facts: &'a Facts, record: &RunRecord, run: &RunDir) -> Evidence<'a> {
         let (versions, faults) = (&facts.info.versions, &facts.verdict.faults);
         let is_upgraded = faults.iter().any(|fault| fault.name == "upgrade");
@@ -108,7 +109,7 @@ impl<'a> Evidence<'a> {
         }
     }
 
-    /// `None`: the run had other software in its place.
+    /// The release of a component of Apache Kafka. `None`: the run had other software in its place.
     pub fn release_of(&self, component: Component) -> Option<[u32; 3]> {
         let release = match component {
             Component::Broker => return self.release,
@@ -118,7 +119,7 @@ impl<'a> Evidence<'a> {
         plan::release_numbers(release.split(',').next()?)
     }
 
-    /// Oldest first.
+    /// The observed states of a partition, oldest first.
     pub fn states(&self, partition: (&str, u32)) -> Vec<&'a PartitionState> {
         let states = self.observations.iter().filter_map(|observation| match observation {
             Observation::Partition(state) => Some(state),
@@ -144,6 +145,8 @@ impl<'a> Evidence<'a> {
     }
 }
 
+/// The entries of a broker's log that have one of the `MESSAGES`. A line without a time continues
+/// the entry before it.
 pub fn parse(log: impl BufRead, broker: i32, time: &RunTime) -> Vec<LogEntry> {
     let (mut entries, mut is_kept) = (Vec::<LogEntry>::new(), false);
     for line in log.split(b'\n').map_while(Result::ok) {

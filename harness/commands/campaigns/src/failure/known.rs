@@ -261,10 +261,12 @@ fn matching(violation: &Violation, run: &Evidence) -> impl Iterator<Item = &'sta
     })
 }
 
+/// The known bugs that could have caused the violation, with or without proof.
 pub fn similar(violation: &Violation, run: &Evidence) -> impl Iterator<Item = &'static Bug> {
     matching(violation, run).map(Traces::bug)
 }
 
+/// The known bug that the evidence proves to have caused the violation.
 pub fn recognise(violation: &Violation, run: &Evidence) -> Option<&'static Bug> {
     let is_proven = |known: &&Traces| (known.proof)(violation, run) == Some(true);
     matching(violation, run).find(is_proven).map(Traces::bug)
@@ -282,7 +284,7 @@ pub fn recognise_consequence(
     all.iter().filter(explains_it).find_map(|other| recognise(other, run))
 }
 
-/// An aborted transaction is torn because readers have received some of its records.
+/// Whether an aborted transaction is torn because readers have received some of its records.
 fn is_torn_by_read(torn: &Violation, read: &Violation) -> bool {
     let abort = |violation: &Violation, kind: Kind| {
         let finding = violation.finding.filter(|_| violation.check == Some(kind.as_str()))?;
@@ -293,8 +295,8 @@ fn is_torn_by_read(torn: &Violation, read: &Violation) -> bool {
     torn_abort.is_some() && torn_abort == abort(read, Kind::G1a)
 }
 
-/// Records are lost because the leader has acknowledged others in their place, which no client sent
-/// to that log.
+/// Whether records are lost because the leader has acknowledged others in their place, which no
+/// client sent to that log.
 fn is_replaced_by_phantoms(lost: &Violation, phantoms: &Violation) -> bool {
     let offsets = |violation: &Violation, kind: Kind| {
         let finding = violation.finding.filter(|_| violation.check == Some(kind.as_str()))?;

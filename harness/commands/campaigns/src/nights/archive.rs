@@ -26,7 +26,7 @@ const PAGES: [&str; 3] = [INDEX, "summary.md", "junit.xml"];
 pub struct Archive {
     pub directory: PathBuf,
     pub nights: Nights,
-    /// Applies to the findings of the last night.
+    /// The findings that the user has accepted. They are marked in the last night.
     pub(super) accepted: Accepted,
     /// Keeps other nights out of the directory; `None`: this one only reads.
     _lock: Option<File>,
@@ -67,7 +67,8 @@ impl Archive {
         crate::verdict::judge_night(&self.night().without_accepted())
     }
 
-    /// Saves after each run, so that a killed night keeps what it has found.
+    /// Updates the findings and verdicts, and writes the data and the pages. It is called after
+    /// each run, so that a killed night keeps what it has found.
     pub(crate) fn save(&mut self) -> Result<()> {
         self.nights.carry_over();
         for finding in self.nights.nights.last_mut().into_iter().flat_map(Night::findings_mut) {
@@ -78,6 +79,7 @@ impl Archive {
         }
         let data = serde_json::to_vec_pretty(&self.nights)?;
         let saved = store::replace_file(&self.directory.join(FILE), &data);
+        // The pages are written even if the data could not be.
         saved.and(write_pages(&self.directory, &self.nights))
     }
 
@@ -94,9 +96,13 @@ impl Archive {
             None => true,
         };
         let runs = self.directory.join(RUNS);
-        let explorations = fs::read_dir(runs.join(crate::exploration::DIRECTORY));
-        let stores = explorations.into_iter().flatten().flatten().map(|entry| entry.path());
-        for run in stores.chain([runs]).flat_map(|root| Store::at(root).runs()).filter(is_old) {
+        // Each exploration is a store of its own, with its rounds as runs.
+        let mut stores = Vec::new();
+        if let Ok(explorations) = fs::read_dir(runs.join(crate::exploration::DIRECTORY)) {
+            stores.extend(explorations.flatten().map(|entry| entry.path()));
+        }
+        stores.push(runs);
+        for run in stores.into_iter().flat_map(|root| Store::at(root).runs()).filter(is_old) {
             keep_only_reports(run.path());
         }
     }
@@ -112,7 +118,7 @@ fn read(path: &Path) -> Result<Nights> {
     })
 }
 
-/// If that fails, for example on a full disk, the former pages are removed.
+/// Writes the pages. If that fails, for example on a full disk, the former pages are removed.
 fn write_pages(directory: &Path, nights: &Nights) -> Result<()> {
     use reports::nights::{junit, markdown, render};
     let night = nights.nights.last().expect("the night has begun");

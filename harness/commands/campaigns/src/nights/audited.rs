@@ -15,50 +15,56 @@ use store::Store;
 const CHANGES_MAX: usize = 30;
 const CHANGES: &str = "changes.txt";
 
-/// One audit for each cluster. One that fails does not end the night. `directory`: of all nights.
-pub fn clusters(plans: &[&Plan], mut question: Question, directory: &Path) -> Vec<NightAudit> {
-    let mut seen = BTreeSet::new();
-    let sites = plans.iter().flat_map(|plan| plan.sites());
-    let external = sites.filter(|plan| plan.target.kind == TargetKind::External);
-    let audits = external.filter(|plan| seen.insert(plan.target.bootstrap.clone())).map(|plan| {
-        let audit = source(plans, plan).and_then(|source| {
+/// Audits each external cluster of the plans once, and stores the audits in the `directory` of all
+/// nights. An audit that fails does not end the night.
+pub fn audit_clusters(
+    plans: &[&Plan],
+    mut question: Question,
+    directory: &Path,
+) -> Vec<NightAudit> {
+    let (mut audits, mut seen) = (Vec::new(), BTreeSet::new());
+    for plan in plans.iter().flat_map(|plan| plan.sites()) {
+        if plan.target.kind != TargetKind::External || !seen.insert(plan.target.bootstrap.clone()) {
+            continue;
+        }
+        let audit = read_mirror_source(plans, plan).and_then(|source| {
             question.source = source;
-            cluster(plan, &question, directory)
+            audit_cluster(plan, &question, directory)
         });
-        audit.unwrap_or_else(|error| NightAudit {
+        audits.push(audit.unwrap_or_else(|error| NightAudit {
             cluster: plan.target.bootstrap.join(","),
             status: Status::Unknown,
             headline: format!("it could not run: {error:#}"),
             report: None,
             changes: Vec::new(),
-        })
-    });
-    audits.collect()
+        }));
+    }
+    audits
 }
 
-/// The cluster that the user's own mirror copies to the audited one, according to the plans.
-fn source(plans: &[&Plan], audited: &Plan) -> Result<Option<Source>> {
+/// Reads the cluster that the user's own mirror copies to the audited one, according to the plans.
+fn read_mirror_source(plans: &[&Plan], audited: &Plan) -> Result<Option<Source>> {
     for &a in plans {
         let Some(mirror) = a.mirror.as_ref().filter(|mirror| mirror.maker.is_none()) else {
             continue;
         };
         let is_audited = |site: &Plan| site.target.bootstrap == audited.target.bootstrap;
-        let (site, plan) = match mirror.mode {
+        let (site, source) = match mirror.mode {
             _ if is_audited(&mirror.b) => (Site::A, a),
             MirrorMode::ActiveActive if is_audited(a) => (Site::B, &*mirror.b),
             _ => continue,
         };
-        let snapshot = audits::snapshot(&plan.target).context("the source of its copies")?;
+        let snapshot = audits::snapshot(&source.target).context("the source of its copies")?;
         return Ok(Some(Source { snapshot, prefix: mirror.copy_of("", site) }));
     }
     Ok(None)
 }
 
-fn cluster(plan: &Plan, question: &Question, directory: &Path) -> Result<NightAudit> {
+fn audit_cluster(plan: &Plan, question: &Question, directory: &Path) -> Result<NightAudit> {
     let snapshot = audits::snapshot(&plan.target)?;
     let stored = Stored::create(&snapshot, &plan.target, question, &Store::at(directory))?;
     let name = stored.directory.path().file_name().unwrap_or_default().to_string_lossy();
-    let mut changes = changes(&snapshot, &directory.join(DIRECTORY))?;
+    let mut changes = update_known_settings(&snapshot, &directory.join(DIRECTORY))?;
     if changes.len() > CHANGES_MAX {
         stored.directory.write(CHANGES, changes.join("\n").as_bytes())?;
         let more = changes.split_off(CHANGES_MAX).len();
@@ -73,8 +79,8 @@ fn cluster(plan: &Plan, question: &Question, directory: &Path) -> Result<NightAu
     })
 }
 
-/// Also replaces the cluster's last known settings.
-fn changes(snapshot: &Snapshot, directory: &Path) -> Result<Vec<String>> {
+/// Replaces the cluster's last known settings by those of the snapshot, and returns the changes.
+fn update_known_settings(snapshot: &Snapshot, directory: &Path) -> Result<Vec<String>> {
     let cluster = snapshot.cluster.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
     let path = directory.join(format!("settings-{cluster}.json"));
     let unreadable = || format!("cannot read {}; remove it to begin again", path.display());

@@ -19,16 +19,16 @@ const DEFECTS: [&str; 12] = [
     "restart-keeps-leadership",
 ];
 const EACH_NIGHT: usize = 3;
-/// So many that chance alone does not make a night miss a defect.
+/// The most schedules for one defect: so many that chance alone does not make a night miss it.
 const SCHEDULES_MAX: u64 = 2_000;
 
-/// Searches for the defects of a night. `seed`: of the schedules.
+/// Searches for the defects of the night with this number, in schedules drawn from `seed`.
 pub fn run(night: usize, seed: u64, is_interrupted: &dyn Fn() -> bool) -> Vec<Control> {
     let chosen = (0..EACH_NIGHT).map(|nth| DEFECTS[(night * EACH_NIGHT + nth) % DEFECTS.len()]);
     chosen.map_while(|defect| search(defect, seed, is_interrupted)).collect()
 }
 
-/// `None`: interrupted.
+/// Simulates schedules with the defect until one fails. `None`: the search was interrupted.
 fn search(defect: &str, seed: u64, is_interrupted: &dyn Fn() -> bool) -> Option<Control> {
     let control = |schedules, found| Some(Control { defect: defect.to_string(), schedules, found });
     for number in 1..=SCHEDULES_MAX {

@@ -8,11 +8,11 @@ use reports::exploration::{Exploration, Finding};
 use reports::nights::{NightFinding, NightRun};
 use std::path::Path;
 
-/// Its name among the plans.
+/// The name of the exploration among the cells of a night.
 pub const CELL: &str = crate::exploration::DIRECTORY;
 
-/// The night's options name the cluster that is explored. A result about another one than that of
-/// the plans would mislead.
+/// Fails unless a plan of the night has the same kind of cluster as the exploration, which takes
+/// its own from the night's options. A result about another cluster would mislead.
 pub fn require_cluster_of(candidates: &[Candidate], target: &Target) -> Result<(), Refused> {
     let is_same = |candidate: &Candidate| candidate.plan.target.kind == target.base.target.kind;
     if candidates.iter().any(|candidate| candidate.cell == CELL) {
@@ -29,13 +29,13 @@ pub fn require_cluster_of(candidates: &[Candidate], target: &Target) -> Result<(
 
 pub fn result(exploration: &Exploration) -> NightRun {
     let finding = |found: &Finding| {
-        let id = found.known.iter().map(|(id, _)| format!(" [{id}]")).collect::<String>();
+        let id = found.known.as_ref().map_or(String::new(), |(id, _)| format!(" [{id}]"));
         let name = format!("{}{id}", found.signature);
         let ticket = found.known.clone().map(|(_, title)| title);
         NightFinding { ticket, ..NightFinding::new(CELL, &name, found.rounds.len() as u64, true) }
     };
     let name = Path::new(&exploration.directory).file_name().unwrap_or_default();
-    let why = exploration.incomplete.iter().map(|why| format!(" ({why})")).collect::<String>();
+    let why = exploration.incomplete.as_ref().map_or(String::new(), |why| format!(" ({why})"));
     let not_checked = exploration.not_checked.iter();
     NightRun {
         cell: CELL.into(),

@@ -44,11 +44,24 @@ pub struct Options<'a> {
     pub quiet: bool,
 }
 
+/// The time in which the runs of a night may take place.
+struct Budget {
+    began: Instant,
+    /// The user's budget without the [`RESERVE`].
+    usable: Duration,
+}
+
+impl Budget {
+    fn left(&self) -> Duration {
+        self.usable.saturating_sub(self.began.elapsed())
+    }
+}
+
 /// Adds a night to the archive. The exit code says only whether an error or a signal has ended it.
 pub fn run(options: &Options<'_>, archive: &mut Archive) -> Exit {
     let (began, commit) = (Instant::now(), Some(COMMIT.to_string()));
     archive.nights.nights.push(Night { commit, ..Night::begun(wall_ms()) });
-    let result = night(options, archive);
+    let result = run_night(options, archive);
     archive.night().duration_ms = Some(began.elapsed().as_millis() as u64);
     result.and_then(|exit| archive.save().map(|()| exit)).unwrap_or_else(|error| {
         note!("highwater: {error:#}");
@@ -71,8 +84,8 @@ pub fn preview(options: &Options<'_>) -> Result<(Vec<Candidate>, Vec<NotRun>)> {
 fn candidates(options: &Options<'_>, nights: &Nights) -> Result<(Vec<Candidate>, Vec<NotRun>)> {
     let overrides = (options.overrides)()?;
     let (mut all, not_run) = nights::candidates(options.plans, &overrides, nights)?;
-    // A process that has entered the namespaces of a packet filter reaches no other machine any
-    // more.
+    // If the night needs other machines, local plans cut the network by the proxy: a process that
+    // has entered the namespaces of a packet filter reaches no other machine any more.
     let is_external = |candidate: &Candidate| candidate.plan.has_external_site();
     if options.notifies || all.iter().any(is_external) {
         for candidate in all.iter_mut().filter(|candidate| !is_external(candidate)) {
@@ -87,7 +100,7 @@ fn candidates(options: &Options<'_>, nights: &Nights) -> Result<(Vec<Candidate>,
 }
 
 /// Closes the accepted findings of plans that this night does not have. No run could resolve them.
-fn dismiss(candidates: &[Candidate], options: &Options<'_>, archive: &mut Archive) {
+fn dismiss_findings(candidates: &[Candidate], options: &Options<'_>, archive: &mut Archive) {
     // The cells of a plan that could not be loaded are not known.
     if !archive.night().not_run.is_empty() {
         return;
@@ -105,30 +118,13 @@ fn dismiss(candidates: &[Candidate], options: &Options<'_>, archive: &mut Archiv
 }
 
 /// Runs the archive's last night. The exit code says only whether a signal has ended it.
-fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
+fn run_night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
     // Old runs may have filled the disk.
     archive.shrink(options.keep);
     // Before anything that can fail or hang: the pages must not show the former night as the last.
     archive.save()?;
-    archive.accepted = options.files.accepted()?;
-    let started_wall_ms = archive.night().started_wall_ms;
-    heal_leftovers(options.store, options.quiet)?;
-    let (candidates, not_run) = candidates(options, &archive.nights)?;
-    archive.night().not_run = not_run;
-    dismiss(&candidates, options, archive);
-    let plans = Vec::from_iter(candidates.iter().map(|candidate| &candidate.plan));
-    archive.night().audits = audited::clusters(&plans, options.files.read()?, &archive.directory);
-    for candidate in &candidates {
-        // The candidate's run fetches again, and reports the error.
-        let _ = runner::fetch(&candidate.plan, options.progress.unless(options.quiet));
-    }
-    // This may download a release, so it comes before the namespaces. `explore` reports an error.
-    let target = options.explore.map(|faults| {
-        let progress = options.progress.unless(options.quiet);
-        let target = Target::find(None, (options.overrides)()?, faults, progress)?;
-        explored::require_cluster_of(&candidates, &target)?;
-        anyhow::Ok(target)
-    });
+    let candidates = plan_night(options, archive)?;
+    let exploration_target = fetch_software(&candidates, options);
     // Without root, a process can enter new namespaces only while it has a single thread.
     for candidate in &candidates {
         // The candidate's run tries again, and reports the error. Other plans may still run.
@@ -136,48 +132,97 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
     }
     running_time::start().context("the operating system refused a thread")?;
     let interrupt = Interrupt::install()?;
-    let (began, budget) = (Instant::now(), options.budget);
-    let usable = budget.saturating_sub(RESERVE);
-    interrupt.after(usable, budget)?;
-    let number = archive.nights.nights.len() - 1;
-    let seed = plans::drawn_seed();
-    if !candidates.is_empty() {
-        archive.night().controls = controls::run(number, seed, &|| interrupt.is_set());
-    }
+    let budget = Budget { began: Instant::now(), usable: options.budget.saturating_sub(RESERVE) };
+    interrupt.after(budget.usable, options.budget)?;
+
+    run_controls(&candidates, archive, &interrupt);
     for candidate in &candidates {
-        let left = usable.saturating_sub(began.elapsed());
-        let is_first = archive.night().runs.is_empty();
-        if let Some(because) = reason_to_skip(candidate, left, is_first, &interrupt) {
-            // What does not even fit as the first run would be postponed every night.
-            let fits_as_first = candidate.fits(usable, true);
-            archive.night().not_run.push(NotRun {
-                cell: candidate.cell.clone(),
-                because,
-                is_error: interrupt.is_signalled() || !fits_as_first,
-            });
-            continue;
-        }
-        if !options.quiet {
-            note!("{}", candidate.cell);
-        }
-        archive.night().running = Some(candidate.cell.clone());
-        archive.save()?;
-        heal_leftovers(options.store, options.quiet)?;
-        let mut run = run_candidate(candidate, options, archive, &interrupt);
-        archive.nights.compare(&mut run, started_wall_ms);
-        archive.night().running = None;
-        archive.night().runs.push(run);
-        archive.save()?;
+        run_or_skip(candidate, &budget, options, archive, &interrupt)?;
     }
-    if let Some(target) = target {
-        let left = usable.saturating_sub(began.elapsed());
-        explore(target, left, options, archive, &interrupt)?;
+    if let Some(target) = exploration_target {
+        explore(target, budget.left(), options, archive, &interrupt)?;
     }
     archive.shrink(options.keep);
     Ok(if interrupt.is_signalled() { interrupt.exit() } else { Exit::Held })
 }
 
-/// `None`: the candidate runs now.
+/// Loads the plans, and audits their external clusters. Returns the candidates in the order in
+/// which they run.
+fn plan_night(options: &Options<'_>, archive: &mut Archive) -> Result<Vec<Candidate>> {
+    archive.accepted = options.files.accepted()?;
+    heal_leftovers(options.store, options.quiet)?;
+    let (candidates, not_run) = candidates(options, &archive.nights)?;
+    archive.night().not_run = not_run;
+    dismiss_findings(&candidates, options, archive);
+    let plans = Vec::from_iter(candidates.iter().map(|candidate| &candidate.plan));
+    let question = options.files.read()?;
+    archive.night().audits = audited::audit_clusters(&plans, question, &archive.directory);
+    Ok(candidates)
+}
+
+/// Fetches what the candidates and the exploration need. That may use the network, so it precedes
+/// entering namespaces. If the night explores, returns the target, whose error [`explore`] reports.
+fn fetch_software(candidates: &[Candidate], options: &Options<'_>) -> Option<Result<Target>> {
+    let progress = options.progress.unless(options.quiet);
+    for candidate in candidates {
+        // The candidate's run fetches again, and reports the error.
+        let _ = runner::fetch(&candidate.plan, progress);
+    }
+    options.explore.map(|faults| {
+        let target = Target::find(None, (options.overrides)()?, faults, progress)?;
+        explored::require_cluster_of(candidates, &target)?;
+        anyhow::Ok(target)
+    })
+}
+
+/// Checks that the simulation finds this night's seeded defects, unless there is nothing to run.
+fn run_controls(candidates: &[Candidate], archive: &mut Archive, interrupt: &Interrupt) {
+    let night_number = archive.nights.nights.len() - 1;
+    let seed = plans::drawn_seed();
+    if !candidates.is_empty() {
+        archive.night().controls = controls::run(night_number, seed, &|| interrupt.is_set());
+    }
+}
+
+/// Adds a run of the candidate to the night, or the reason why there is none.
+fn run_or_skip(
+    candidate: &Candidate,
+    budget: &Budget,
+    options: &Options<'_>,
+    archive: &mut Archive,
+    interrupt: &Interrupt,
+) -> Result<()> {
+    let is_first = archive.night().runs.is_empty();
+    if let Some(because) = reason_to_skip(candidate, budget.left(), is_first, interrupt) {
+        // What does not even fit as the first run would be postponed every night.
+        let fits_as_first = candidate.fits(budget.usable, true);
+        archive.night().not_run.push(NotRun {
+            cell: candidate.cell.clone(),
+            because,
+            is_error: interrupt.is_signalled() || !fits_as_first,
+        });
+        return Ok(());
+    }
+    if !options.quiet {
+        note!("{}", candidate.cell);
+    }
+    archive.night().running = Some(candidate.cell.clone());
+    archive.save()?;
+    heal_leftovers(options.store, options.quiet)?;
+    let run = run_candidate(candidate, options, archive, interrupt);
+    add_run(run, archive);
+    archive.night().running = None;
+    archive.save()
+}
+
+/// Adds a run to the night, with what has changed since earlier nights.
+fn add_run(mut run: NightRun, archive: &mut Archive) {
+    let started_wall_ms = archive.night().started_wall_ms;
+    archive.nights.compare(&mut run, started_wall_ms);
+    archive.night().runs.push(run);
+}
+
+/// Why the candidate does not run in this night. `None`: it runs now.
 fn reason_to_skip(
     candidate: &Candidate,
     left: Duration,
@@ -221,12 +266,7 @@ fn explore(
             let is_error = matches!(exit, Exit::CouldNotRun | Exit::Usage);
             archive.night().not_run.push(NotRun { cell, because, is_error });
         }
-        Ok((exploration, _)) => {
-            let mut run = explored::result(&exploration);
-            let started_wall_ms = archive.night().started_wall_ms;
-            archive.nights.compare(&mut run, started_wall_ms);
-            archive.night().runs.push(run);
-        }
+        Ok((exploration, _)) => add_run(explored::result(&exploration), archive),
         Err(error) => {
             let because = format!("{error:#}");
             archive.night().not_run.push(NotRun { cell, because, is_error: true });
@@ -236,8 +276,8 @@ fn explore(
     Ok(())
 }
 
-/// Undoes what killed nights and runs have left behind. Without a person who does it, every
-/// following run would be refused.
+/// Undoes what killed nights and runs have left behind. A night is unattended, and every following
+/// run would be refused until they are undone.
 fn heal_leftovers(store: &Path, quiet: bool) -> Result<()> {
     let undo_dir = Store::at(store).undo_dir();
     let done = undo::clean(&undo_dir)
@@ -279,13 +319,7 @@ fn run_candidate(
     });
     match finished {
         Ok(finished) => {
-            let page = finished.run.file("report.html");
-            // The store may be given by a relative path, and the run's directory is an absolute
-            // one.
-            let root = archive.directory.canonicalize().unwrap_or(archive.directory.clone());
-            let report =
-                page.strip_prefix(&root).or_else(|_| page.strip_prefix(&archive.directory));
-            let report = report.unwrap_or(&page).display().to_string();
+            let report = relative_path(&finished.run.file("report.html"), &archive.directory);
             let mut run = nights::result(&candidate.cell, &finished, report);
             run.caveats.splice(0..0, candidate.caveat());
             run
@@ -295,6 +329,14 @@ fn run_candidate(
             nights::failure(&candidate.cell, seed, began.elapsed().as_millis() as u64, &error)
         }
     }
+}
+
+/// The path of a page from the archive's directory, or the whole path if the page is not in it.
+fn relative_path(page: &Path, directory: &Path) -> String {
+    // The store may be given by a relative path, and the run's directory is an absolute one.
+    let absolute = directory.canonicalize().unwrap_or(directory.to_path_buf());
+    let relative = page.strip_prefix(&absolute).or_else(|_| page.strip_prefix(directory));
+    relative.unwrap_or(page).display().to_string()
 }
 
 /// The command that repeats the fault schedule.

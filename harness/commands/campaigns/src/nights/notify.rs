@@ -11,8 +11,8 @@ use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// `to`: a URL, which gets the summary as JSON (`{"text": …}`, as Slack, Mattermost and Teams
-/// accept it), or a shell command, which gets it as standard input.
+/// Sends the summary. `to` is a URL, which gets it as JSON (`{"text": …}`, as Slack, Mattermost and
+/// Teams accept it), or a shell command, which gets it as standard input.
 ///
 /// # Errors
 /// The web hook or the command fails, or takes more than 30 s.
@@ -26,7 +26,7 @@ pub fn send(to: &str, summary: &str) -> Result<(), String> {
     }
 }
 
-/// `to`: the URL of a group in a Pushgateway, or a file. Both are replaced as a whole.
+/// Replaces all metrics at `to`, which is the URL of a group in a Pushgateway, or a file.
 ///
 /// # Errors
 /// The Pushgateway fails or takes more than 30 s, or the file cannot be replaced.
@@ -54,7 +54,7 @@ fn request(
 ) -> Result<(), String> {
     let client = http_client::builder(http_client::system_authorities()).timeout(TIMEOUT).build();
     let client = client.map_err(|error| error.to_string())?;
-    // The rest of the address may be a secret.
+    // Errors name only the host: the rest of the address may be a secret.
     let url = reqwest::Url::parse(url).map_err(|error| format!("{server}'s URL: {error}"))?;
     let hook = format!("{server} at {}", url.host_str().unwrap_or_default());
     let answer = build(&client, url).send();
@@ -66,9 +66,10 @@ fn request(
     }
 }
 
-/// Ends the command with all its processes after `timeout`: a night has to end.
+/// Runs a shell command with the summary as its input. Kills all its processes after `timeout`: a
+/// night has to end.
 fn run(command: &str, summary: &str, timeout: Duration) -> Result<(), String> {
-    // Its arguments and variables may be secrets.
+    // Errors name only the program: its arguments and variables may be secrets.
     let mut words = command.split_whitespace().take_while(|word| !word.contains(['"', '\'']));
     let program = words.find(|word| !word.contains('=')).unwrap_or("sh");
     let failed = |error: std::io::Error| format!("`{program}`: {error}");

@@ -1,5 +1,8 @@
 //! Which candidates are tried, and when one is accepted: delta debugging (Zeller and Hildebrandt,
 //! 2002) for trials that are slow, and that show a failure only sometimes.
+//!
+//! The *patience* is the number of runs that a candidate gets to show the failure. It grows if the
+//! accepted candidates have failed only rarely.
 
 use super::candidate::{Candidate, PAUSE_MS_MIN, Part};
 
@@ -14,7 +17,8 @@ pub trait Trials {
     fn accept(&mut self, candidate: &Candidate);
 }
 
-/// `None`: none of `starts` reproduced the failure in this number of attempts.
+/// Reduces the first of `starts` that fails, until no further part can be removed. `None`: none of
+/// them reproduced the failure in this number of attempts.
 pub fn search(starts: Vec<Candidate>, attempts: u32, trials: &mut dyn Trials) -> Option<Candidate> {
     let (best, runs) = first_to_fail(starts, attempts, trials)?;
     trials.accept(&best);
@@ -49,6 +53,7 @@ fn first_to_fail(
         match trials.reproduces(start) {
             Some(true) => return Some((start.clone(), *runs + 1)),
             Some(false) => *runs += 1,
+            // It cannot run, so it gets no further attempt.
             None => *runs = attempts,
         }
     }
@@ -84,7 +89,7 @@ struct Rejected {
 struct Search<'a> {
     trials: &'a mut dyn Trials,
     best: Candidate,
-    /// Of all accepted candidates.
+    /// The runs of all accepted candidates, and how many of those showed the failure.
     runs: u32,
     failures: u32,
     rejected: Vec<Rejected>,
@@ -106,7 +111,7 @@ impl Search<'_> {
             let mut end = self.best.count(part);
             while end > 0 {
                 let removed = end.saturating_sub(length)..end;
-                self.attempt(self.best.with(part, |at| !removed.contains(&at)), gain);
+                self.attempt(self.best.filtered(part, |at| !removed.contains(&at)), gain);
                 end = removed.start;
             }
             length = if length == 1 { 0 } else { length.div_ceil(2) };
@@ -133,7 +138,10 @@ impl Search<'_> {
         for limit in &limits {
             match self.runs_until_failure(&candidate, *limit) {
                 Some(needed) => runs += needed,
-                None => return self.rejected.push(Rejected { tables, patience }),
+                None => {
+                    self.rejected.push(Rejected { tables, patience });
+                    return;
+                }
             }
         }
         self.runs += runs;

@@ -65,10 +65,12 @@ pub struct Tally {
     run: Option<PathBuf>,
 }
 
-/// Of one trial.
+/// The result of one trial.
 #[derive(PartialEq)]
 pub enum Outcome {
+    /// It had the failure that is shrunk.
     Same,
+    /// It had only other failures, of which this is the first.
     Other(Signature),
     Passed(VerdictKind),
     Unknown(String),
@@ -78,7 +80,10 @@ impl Tally {
     pub fn add(&mut self, outcome: &Outcome, run: &Path) {
         self.trials += 1;
         match outcome {
-            Outcome::Same => (self.reproduced, self.run) = (self.reproduced + 1, Some(run.into())),
+            Outcome::Same => {
+                self.reproduced += 1;
+                self.run = Some(run.into());
+            }
             Outcome::Other(_) => self.other_failures += 1,
             Outcome::Passed(_) => {}
             Outcome::Unknown(why) => {
@@ -135,7 +140,7 @@ impl Summary {
         self.tallies().map(|tally| tally.trials).sum()
     }
 
-    pub(super) fn names(&self, run: &Path) -> bool {
+    pub(super) fn refers_to(&self, run: &Path) -> bool {
         self.best.iter().any(|best| best.run == run)
             || self.others.iter().any(|other| other.run == run)
             || self.tallies().any(|tally| tally.run.as_deref() == Some(run))
@@ -144,7 +149,8 @@ impl Summary {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let word = match (&self.best, self.search.trials - self.search.unknown) {
+        let conclusive_trials = self.search.trials - self.search.unknown;
+        let word = match (&self.best, conclusive_trials) {
             (Some(_), _) => "REPRODUCED",
             (None, 0) => "UNKNOWN",
             (None, _) => "NOT REPRODUCED",

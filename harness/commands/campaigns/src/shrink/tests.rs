@@ -48,13 +48,13 @@ fn original(plan: &Plan, states: &[PartitionState]) -> Original {
             fault.cleared_ms = Some(fault.planned_ms + 1_000);
         }
         let states = states.iter().filter(|_| cluster == ClusterName::A).collect();
-        let records = Records { begun_ms: 0, faults: &faults, states, brokers };
+        let records = Records { fault_phase_start_ms: 0, faults: &faults, states, brokers };
         entries.extend(records.entries(cluster, own, 1));
     }
     entries.sort_by_key(|entry| entry.span_ms.start);
     let (settings, end_ms) = (settings(plan, 0, &[]).unwrap(), plan.time.run.0);
     let whole = Candidate { settings, entries, end_ms, pause_ms_max: u64::MAX };
-    Original { whole, at_ms: 306_000 }
+    Original { whole, failure_ms: 306_000 }
 }
 
 impl<F: FnMut(&str) -> Option<bool>> Trials for F {
@@ -114,7 +114,7 @@ fn a_random_target_gets_its_role_in_the_partition_of_the_failure() {
         "replicas": [1, 2, 3], "isr": [3, 2, 1], "elr": [], "offline": [],
     });
     let whole = original(&load(PLAN), &[serde_json::from_value(state).unwrap()]).whole;
-    let text = whole.with(Part::Entries, |at| at == 0).text(&[]);
+    let text = whole.filtered(Part::Entries, |at| at == 0).text(&[]);
     assert!(text.contains("on = \"follower\"\npick = \"last\"\npartition = 7\n"), "{text}");
 }
 

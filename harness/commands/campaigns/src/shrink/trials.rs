@@ -22,6 +22,8 @@ const CANDIDATE: &str = "candidate.toml";
 const RELEASE_OVERHEAD: Duration = Duration::from_secs(60);
 /// The search ends when this many trials in a row could not run.
 const ERRORS_MAX: u32 = 3;
+/// The index of the target on which the search runs.
+const SEARCH_TARGET: usize = 0;
 
 /// The brokers of a trial, as overrides of the plan and as arguments for a shell.
 #[derive(Clone)]
@@ -45,7 +47,7 @@ impl Target {
         target
     }
 
-    /// Does not contact an external cluster.
+    /// The candidate's plan for this target. Does not contact an external cluster.
     pub fn load(&self, candidate: &Candidate) -> Result<Plan> {
         let text = plan::print::readable(&candidate.tables());
         let loaded = plan::load("the faults of the run", &text, &self.overrides);
@@ -59,9 +61,10 @@ impl Target {
     }
 }
 
+/// Runs the trials of the search and the final trials, and records their outcomes.
 pub struct Runs<'a> {
     request: &'a Request<'a>,
-    /// The first is that of the search.
+    /// The target of the search, then one for each release.
     targets: Vec<Target>,
     summary: Summary,
     interrupt: &'a Interrupt,
@@ -73,8 +76,10 @@ pub struct Runs<'a> {
     reserved: Duration,
     /// The directory of the last trial.
     last: PathBuf,
-    /// Trials that are removed unless the summary names them: they have the nodes' data.
+    /// Directories of trials. They hold the nodes' data, so they are removed unless the summary
+    /// refers to them.
     removable: Vec<PathBuf>,
+    /// The number of trials in a row that could not run on the target of the search.
     errors: u32,
     /// Why no further trial may begin.
     halted: Option<String>,
@@ -115,7 +120,7 @@ impl<'a> Runs<'a> {
         self.reserved = Duration::ZERO;
         let count = self.targets.len();
         for target in (0..count).cycle().take(count * self.request.trials as usize) {
-            let Some(outcome) = best.and_then(|best| self.trial(best, target)) else { break };
+            let Some(outcome) = best.and_then(|best| self.run_trial(best, target)) else { break };
             self.summary.measured[target].add(&outcome, &self.last);
             self.save()?;
         }
@@ -131,13 +136,15 @@ impl<'a> Runs<'a> {
         self.halted.clone().or(signal.map(|signal| format!("ended by {signal}")))
     }
 
-    /// `None`: it did not begin, or was interrupted.
-    fn trial(&mut self, candidate: &Candidate, target: usize) -> Option<Outcome> {
+    /// Runs the candidate once, and halts the search if no further trial may follow. `None`: the
+    /// trial did not begin, or was interrupted.
+    fn run_trial(&mut self, candidate: &Candidate, target: usize) -> Option<Outcome> {
         let (size, began) = (candidate.size(), Instant::now());
-        let run = Duration::from_millis(size.run_ms);
+        let fault_phase = Duration::from_millis(size.run_ms);
         if self.stop_reason().is_some() {
             return None;
-        } else if began + run + self.overhead + self.reserved > self.deadline {
+        }
+        if began + fault_phase + self.overhead + self.reserved > self.deadline {
             let why = "some trials did not fit into the budget; increase --budget";
             self.summary.cut_short = Some(why.into());
             return None;
@@ -146,12 +153,12 @@ impl<'a> Runs<'a> {
             self.targets[target].load(candidate).is_ok_and(|plan| plan.has_external_site());
         let finished = self.run(candidate, &self.targets[target]);
         let outcome = match &finished {
-            Ok(finished) => self.outcome(finished, target),
+            Ok(finished) => self.record_failures(finished, target),
             Err(error) => Outcome::Unknown(format!("could not run: {error:#}")),
         };
         if finished.is_ok() {
             self.errors = 0;
-        } else if target == 0 {
+        } else if target == SEARCH_TARGET {
             self.errors += 1;
         }
         // The user has allowed only the same failure to recur.
@@ -167,10 +174,10 @@ impl<'a> Runs<'a> {
         if self.interrupt.is_set() && outcome != Outcome::Same {
             return None;
         }
-        if target == 0 {
-            self.overhead = began.elapsed().saturating_sub(run);
+        if target == SEARCH_TARGET {
+            self.overhead = began.elapsed().saturating_sub(fault_phase);
         }
-        let on = if target == 0 {
+        let on = if target == SEARCH_TARGET {
             "".into()
         } else {
             format!(" on {}", self.summary.measured[target].target)
@@ -199,11 +206,9 @@ impl<'a> Runs<'a> {
         })
     }
 
-    fn outcome(
-        &mut self,
-        Finished { facts, run, left_behind, .. }: &Finished,
-        target: usize,
-    ) -> Outcome {
+    /// Adds the failures of a trial to the summary, and returns the trial's outcome.
+    fn record_failures(&mut self, finished: &Finished, target: usize) -> Outcome {
+        let Finished { facts, run, left_behind, .. } = finished;
         self.last = run.path().into();
         if left_behind.is_empty() {
             self.removable.push(self.last.clone());
@@ -212,9 +217,9 @@ impl<'a> Runs<'a> {
         let is_same_target = facts.info.target == self.summary.target;
         let wanted = &self.summary.failure.signature;
         let same = found.iter().find(|failure| is_same(wanted, &failure.signature, is_same_target));
-        let rate = &mut self.summary.measured[target];
-        rate.target.clone_from(&facts.info.target);
-        rate.known.extend(same.and_then(|failure| failure.signature.known.clone()));
+        let tally = &mut self.summary.measured[target];
+        tally.target.clone_from(&facts.info.target);
+        tally.known.extend(same.and_then(|failure| failure.signature.known.clone()));
         for other in found.iter().filter(|other| Some(*other) != same) {
             self.summary.add_other(other, run.path());
         }
@@ -226,9 +231,10 @@ impl<'a> Runs<'a> {
         }
     }
 
+    /// Writes the summary, and removes the trials that are no longer needed.
     fn save(&mut self) -> Result<()> {
         self.directory.write_json("shrink.json", &self.summary)?;
-        let is_unused = |run: &mut PathBuf| *run != self.last && !self.summary.names(run);
+        let is_unused = |run: &mut PathBuf| *run != self.last && !self.summary.refers_to(run);
         for run in self.removable.extract_if(.., is_unused) {
             let _ = std::fs::remove_dir_all(&run);
             let _ = std::fs::remove_file(run.with_file_name("latest"));
@@ -241,7 +247,7 @@ impl<'a> Runs<'a> {
         self.removable.clear();
     }
 
-    fn halt_unless(&mut self, saved: Result<()>) {
+    fn halt_on_error(&mut self, saved: Result<()>) {
         if let Err(error) = saved {
             self.halted = Some(format!("{error:#}"));
         }
@@ -256,34 +262,35 @@ impl<'a> Runs<'a> {
 
 impl Trials for Runs<'_> {
     fn reproduces(&mut self, candidate: &Candidate) -> Option<bool> {
-        if self.stop_reason().is_some() || self.targets[0].load(candidate).is_err() {
+        if self.stop_reason().is_some() || self.targets[SEARCH_TARGET].load(candidate).is_err() {
             return None;
         }
-        let outcome = self.trial(candidate, 0)?;
+        let outcome = self.run_trial(candidate, SEARCH_TARGET)?;
         self.summary.search.add(&outcome, &self.last);
         let saved = self.save();
-        self.halt_unless(saved);
+        self.halt_on_error(saved);
         Some(outcome == Outcome::Same)
     }
 
     fn accept(&mut self, candidate: &Candidate) {
         let (size, file) = (candidate.size(), self.directory.file(PLAN));
         let count = self.request.trials * self.targets.len() as u32;
-        // With a margin, because trials differ in length.
+        // The final trials get a margin of a quarter, because trials differ in length.
         let needed = (self.overhead + Duration::from_millis(size.run_ms)) * count * 5 / 4;
         let release_overhead = RELEASE_OVERHEAD * (count - self.request.trials);
         self.reserved = (needed + release_overhead).min(self.request.budget / 2);
         let text = candidate.text(&self.request.overrides);
         let written = self.directory.write(PLAN, text.as_bytes());
-        let (again, run) = (self.targets[0].command(&file), self.last.clone());
+        let (again, run) = (self.targets[SEARCH_TARGET].command(&file), self.last.clone());
         self.summary.best = Some(Best { size, file, again, run });
         let saved = written.and_then(|()| self.save());
-        self.halt_unless(saved);
+        self.halt_on_error(saved);
         self.show(&format!("best plan  {size}"));
     }
 }
 
-/// Known findings belong to releases, so they count only on the same target.
+/// Whether a trial has found the wanted failure. Known findings belong to releases, so they are
+/// compared only on the same target.
 pub fn is_same(wanted: &Signature, found: &Signature, is_same_target: bool) -> bool {
     let known = if is_same_target { &wanted.known } else { &found.known };
     found.is_same_failure(wanted) || *found == Signature { known: known.clone(), ..wanted.clone() }

@@ -1,4 +1,4 @@
-//! The memory of a broker whose file system is frozen, while producers send with acks=0.
+//! Measures the memory of a broker whose file system is frozen, while producers send with acks=0.
 
 use super::{Cluster, Deferred, Process};
 use crate::interrupt;
@@ -46,16 +46,16 @@ pub fn run(sh: &Shell, args: Args) -> Result<()> {
     let producers = producers.collect::<Result<Vec<_>>>()?;
 
     println!("| disk | highest resident memory | written |\n|---|---|---|");
-    watch(&cluster, "before", WARM_UP_S)?;
+    measure_phase(&cluster, "before", WARM_UP_S)?;
     let thaw = Deferred(cmd!(sh, "fsfreeze --unfreeze {disk}"));
     cmd!(sh, "fsfreeze --freeze {disk}").read()?;
-    watch(&cluster, "stalled", args.stall)?;
+    measure_phase(&cluster, "stalled", args.stall)?;
     drop((producers, thaw));
-    watch(&cluster, "after, without producers", RECOVERY_S)?;
-    watch(&cluster, "at the end", 1)
+    measure_phase(&cluster, "after, without producers", RECOVERY_S)?;
+    measure_phase(&cluster, "at the end", 1)
 }
 
-/// Sends as fast as the broker reads.
+/// Starts a producer that sends as fast as the broker reads.
 fn produce(cluster: &Cluster, partition: u32) -> Result<Process> {
     let mut kcat = Command::new("kcat");
     kcat.args(["-P", "-E", "-b", &cluster.bootstrap, "-t", "stall", "-p", &partition.to_string()]);
@@ -67,7 +67,8 @@ fn produce(cluster: &Cluster, partition: u32) -> Result<Process> {
     Ok(Process(child))
 }
 
-fn watch(cluster: &Cluster, phase: &str, seconds: u64) -> Result<()> {
+/// Watches the broker for this time, and prints the row of the table.
+fn measure_phase(cluster: &Cluster, phase: &str, seconds: u64) -> Result<()> {
     let (began, before) = (Instant::now(), cluster.counter("io", "wchar:")?);
     let mut highest_mib = 0;
     while began.elapsed().as_secs() < seconds {

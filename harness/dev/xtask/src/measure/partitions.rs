@@ -1,4 +1,5 @@
-//! Creation, throughput, failover, restart, memory and open files, by the number of partitions.
+//! Measures the creation of a topic, throughput, failover, restart, memory and open files, by the
+//! number of partitions.
 
 use super::{Cluster, Process};
 use crate::interrupt;
@@ -13,6 +14,8 @@ use xshell::{Cmd, Shell, cmd};
 
 /// CreateTopics writes at most 10,000 metadata records at once, as in Kafka.
 const PARTITIONS_AT_ONCE: usize = 5_000;
+const REPLICAS: usize = 3;
+const NO_LEADER: i64 = -1;
 const TIMEOUT: Duration = Duration::from_mins(15);
 
 #[derive(clap::Args)]
@@ -46,8 +49,13 @@ fn measure(sh: &Shell, args: &Args, highwater: &Path, client: &Path, count: usiz
     let cluster = Cluster::up(sh, highwater, store.path(), &["--nodes=3".into()])?;
     let (bootstrap, records) = (&cluster.bootstrap, &args.records);
     let status = cmd!(sh, "{highwater} cluster status --json --store").arg(store.path());
-    let in_sync =
-        |partition: &Value| partition["isr"].get(2).is_some() && partition["leader"] != -1;
+    let in_sync = |partition: &Value| {
+        let isr_size = partition["isr"].as_array().map_or(0, Vec::len);
+        isr_size >= REPLICAS && partition["leader"] != NO_LEADER
+    };
+    // The leader is neither node 1, which is killed, nor `NO_LEADER`.
+    let has_other_leader =
+        |partition: &Value| partition["leader"].as_i64().is_some_and(|leader| leader > 1);
 
     let began = Instant::now();
     create_topic(sh, &args.kafka_home, bootstrap, count)?;
@@ -58,13 +66,12 @@ fn measure(sh: &Shell, args: &Args, highwater: &Path, client: &Path, count: usiz
     let memory = cluster.resident_mib()?;
     let files = cluster.proc("fd").read_dir()?.count();
 
+    // The command that restarts node 1 is read from its process, before that is killed.
     let mut broker = Command::new(highwater);
     broker.args(sh.read_file(cluster.proc("cmdline"))?.split_terminator('\0').skip(1));
     broker.current_dir(cluster.proc("cwd").read_link()?);
     kill_process(Pid::from_raw(cluster.pid.parse()?).context("invalid pid")?, Signal::KILL)?;
-    // Node 1 is dead, and -1 means that there is no leader.
-    let failover =
-        seconds_until(&status, count, |partition| partition["leader"].as_i64() > Some(1))?;
+    let failover = seconds_until(&status, count, has_other_leader)?;
     let _restarted = Process(broker.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?);
     let restart = seconds_until(&status, count, in_sync)?;
     println!(
@@ -104,10 +111,12 @@ fn seconds_until(status: &Cmd, count: usize, holds: fn(&Value) -> bool) -> Resul
     }
 }
 
-/// Brokers inherit this limit. Only root can raise it beyond the hard limit.
+/// Raises the limit on open files, which the brokers inherit, to at least `count`. Only root can
+/// raise it beyond the hard limit.
 fn allow_open_files(count: u64) -> Result<()> {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let [current, maximum] = [current, maximum].map(|limit| Some(limit?.max(count)));
-    setrlimit(Resource::Nofile, Rlimit { current, maximum })
+    // `None` means unlimited.
+    let raised = |limit: Option<u64>| limit.map(|files| files.max(count));
+    setrlimit(Resource::Nofile, Rlimit { current: raised(current), maximum: raised(maximum) })
         .with_context(|| format!("cannot allow {count} open files; raise `ulimit -Hn`"))
 }

@@ -38,9 +38,12 @@ pub struct Case {
 /// How a test uses the machine. It may also call [`skipped::needs_whole_machine`].
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum Load {
+    /// It uses a processor all the time.
     #[default]
     Computes,
+    /// It mostly waits for processes or sockets, with timeouts.
     Waits,
+    /// It must run alone.
     WholeMachine,
 }
 
@@ -52,9 +55,10 @@ pub enum Company {
 
 /// What all tests of a suite share.
 pub struct Environment<'a> {
+    /// The directory for the results, `target/tests`.
     pub out: &'a Path,
     pub variables: &'a [(&'static str, OsString)],
-    /// Undoes the faults of a test that was stopped.
+    /// The binary with which the faults of a failed or stopped test are undone.
     pub highwater: &'a Path,
 }
 
@@ -79,7 +83,8 @@ pub fn directory(out: &Path, name: &str) -> PathBuf {
 }
 
 impl Case {
-    /// `None`: the test has refused to run beside others. An interrupt stops it, and is an error.
+    /// Runs the test. `None`: it has refused to run beside others. An interrupt stops the test, and
+    /// is an error.
     pub fn run(&self, environment: &Environment, company: Company) -> Result<Option<Run>> {
         let timeout = if self.load == Load::Computes { COMPUTING_TIMEOUT } else { TIMEOUT };
         self.run_for(timeout, environment, company)
@@ -92,27 +97,27 @@ impl Case {
         company: Company,
     ) -> Result<Option<Run>> {
         interrupt::check()?;
-        let kept = directory(environment.out, &self.name);
-        if kept.exists() {
-            fs::remove_dir_all(&kept).with_context(|| format!("cannot remove {kept:?}"))?;
+        let evidence = directory(environment.out, &self.name);
+        if evidence.exists() {
+            fs::remove_dir_all(&evidence).with_context(|| format!("cannot remove {evidence:?}"))?;
         }
-        fs::create_dir_all(&kept)?;
-        // Some tests run programs as another user.
+        fs::create_dir_all(&evidence)?;
+        // Every user may write here, because some tests run programs as another user.
         let temporary = tempfile::TempDir::with_prefix("hw-")?;
         fs::set_permissions(&temporary, Permissions::from_mode(0o1777))?;
 
-        let mut command = self.command(&kept, company)?;
+        let mut command = self.command(&evidence, company)?;
         command.envs(environment.variables.iter().cloned()).env("TMPDIR", temporary.path());
         let began = Instant::now();
         let child = command.spawn().with_context(|| format!("cannot start {}", self.name))?;
         let status = wait(child, timeout)?;
         let seconds = began.elapsed().as_secs_f64();
         if !status.is_some_and(|status| status.success()) {
-            leftovers::remove(temporary.path(), &kept, environment.highwater);
+            leftovers::remove(temporary.path(), &evidence, environment.highwater);
         }
-        let output = String::from_utf8_lossy(&fs::read(kept.join(OUTPUT))?).into_owned();
+        let output = String::from_utf8_lossy(&fs::read(evidence.join(OUTPUT))?).into_owned();
         if company == Company::BesideOthers && output.contains(skipped::NEEDS_WHOLE_MACHINE) {
-            fs::remove_dir_all(kept)?;
+            fs::remove_dir_all(evidence)?;
             return Ok(None);
         }
         let outcome = match status {
@@ -123,15 +128,16 @@ impl Case {
             }
         };
         if !matches!(outcome, Outcome::Failed(_)) {
-            fs::remove_dir_all(kept)?;
+            fs::remove_dir_all(evidence)?;
         }
         let rows = output.lines().filter_map(|line| line.strip_prefix("row |"));
         Ok(Some(Run { seconds, outcome, releases: rows.map(|row| format!("|{row}")).collect() }))
     }
 
-    fn command(&self, kept: &Path, company: Company) -> Result<Command> {
+    fn command(&self, evidence: &Path, company: Company) -> Result<Command> {
         let mut command = Command::new("nice");
-        // A cluster needs the processor at once, or its sessions expire.
+        // A computing test gets a low priority: the clusters of other tests need the processor at
+        // once, or their sessions expire.
         let yields = self.load == Load::Computes && company == Company::BesideOthers;
         command.args(["-n", if yields { "15" } else { "0" }]);
         command.arg(&self.program).args(&self.arguments).current_dir(&self.directory);
@@ -142,12 +148,12 @@ impl Case {
             Company::BesideOthers => command.env(skipped::BESIDE_OTHERS, "1"),
             Company::Alone => command.env_remove(skipped::BESIDE_OTHERS),
         };
-        let stdout = File::create(kept.join(OUTPUT))?;
+        let stdout = File::create(evidence.join(OUTPUT))?;
         if self.verdict.is_some() {
-            command.env("HIGHWATER_STORE", kept.join("store"));
-            command.stderr(File::create(kept.join("errors.log"))?);
+            command.env("HIGHWATER_STORE", evidence.join("store"));
+            command.stderr(File::create(evidence.join("errors.log"))?);
         } else {
-            command.env(skipped::EVIDENCE, kept).stderr(stdout.try_clone()?);
+            command.env(skipped::EVIDENCE, evidence).stderr(stdout.try_clone()?);
         }
         command.stdin(Stdio::null()).stdout(stdout).process_group(0);
         Ok(command)
@@ -179,15 +185,15 @@ impl Case {
     }
 }
 
-/// `None`: the test was stopped, after `timeout` or an interrupt. It gets SIGTERM first, so that it
-/// heals its faults.
+/// Waits for the test to exit. `None`: it was stopped, after `timeout` or an interrupt. It gets
+/// SIGTERM first, so that it heals its faults.
 fn wait(mut child: Child, timeout: Duration) -> Result<Option<ExitStatus>> {
     let began = Instant::now();
     while began.elapsed() < timeout && interrupt::check().is_ok() {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
         }
-        // Most tests take milliseconds.
+        // Most tests take milliseconds, so the first pauses are short.
         let pause = began.elapsed() / 8;
         std::thread::sleep(pause.clamp(Duration::from_millis(2), interrupt::POLL_INTERVAL));
     }
@@ -203,7 +209,8 @@ fn wait(mut child: Child, timeout: Duration) -> Result<Option<ExitStatus>> {
 }
 
 fn first_panic(output: &str) -> Option<String> {
-    let (location, message) = output.split_once("panicked at ")?.1.split_once(":\n")?;
+    let (_, panic) = output.split_once("panicked at ")?;
+    let (location, message) = panic.split_once(":\n")?;
     Some(format!("{:.500} ({location})", message.lines().next()?))
 }
 

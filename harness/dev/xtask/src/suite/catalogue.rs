@@ -79,7 +79,8 @@ fn long_unit_tests(sh: &Shell) -> Result<Vec<Case>> {
     Ok(workspace::build_tests(sh, &selection)?.iter().map(case).collect())
 }
 
-/// It needs another feature, so its build replaces the binary of the default suite.
+/// The test of Kerberos. It needs another feature, so it is a call of Cargo, whose build replaces
+/// the binary of the default suite.
 fn kerberos() -> Case {
     let arguments = "test --locked --features kerberos --test kafka_tools kerberos -- --nocapture";
     Case {

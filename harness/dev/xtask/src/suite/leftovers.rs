@@ -10,9 +10,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-/// `temporary`: the test's `TMPDIR`. `kept`: its directory for results that outlive it.
-pub fn remove(temporary: &Path, kept: &Path, highwater: &Path) {
-    let stores = stores_with_undo_records(temporary, kept);
+/// Stops the test's clusters and processes, and undoes its faults. `temporary`: the test's
+/// `TMPDIR`. `evidence`: its directory for results that outlive it.
+pub fn remove(temporary: &Path, evidence: &Path, highwater: &Path) {
+    let stores = stores_with_undo_records(temporary, evidence);
     let in_each_store = |arguments: [&str; 2]| {
         for store in &stores {
             let _ = Command::new(highwater).args(arguments).arg("--store").arg(store).output();
@@ -30,18 +31,21 @@ pub fn remove(temporary: &Path, kept: &Path, highwater: &Path) {
     in_each_store(["doctor", "--clean"]);
 }
 
-/// A test works in `kept`, or in directories that it creates in `temporary`. Such a directory is a
-/// store, or has one with the name `store`.
-fn stores_with_undo_records(temporary: &Path, kept: &Path) -> Vec<PathBuf> {
-    let directories = entries(temporary).chain([kept.to_path_buf()]);
+/// A test works in `evidence`, or in directories that it creates in `temporary`. Such a directory
+/// is a store, or has one with the name `store`.
+fn stores_with_undo_records(temporary: &Path, evidence: &Path) -> Vec<PathBuf> {
+    let directories = entries(temporary).chain([evidence.to_path_buf()]);
     let stores = directories.flat_map(|directory| [directory.join("store"), directory]);
     stores.filter(|store| store.join(".undo").is_dir()).collect()
 }
 
+/// The paths in a directory, without those that cannot be read.
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path())
+    let listing = fs::read_dir(directory).into_iter().flatten();
+    listing.filter_map(Result::ok).map(|entry| entry.path())
 }
 
+/// The processes whose `TMPDIR` is in `temporary`.
 fn processes(temporary: &Path) -> impl Iterator<Item = Pid> {
     entries(Path::new("/proc")).filter_map(move |process| {
         let pid = Pid::from_raw(process.file_name()?.to_str()?.parse().ok()?)?;

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const JOURNAL: &str = "journal.jsonl";
-/// A test that passes sooner gets no line.
+/// A test that passes in a shorter time is not printed.
 const SHOWN_FROM_S: f64 = 2.0;
 
 pub struct Results {
@@ -19,7 +19,7 @@ pub struct Results {
     commit: String,
     /// The number of selected tests.
     selected: usize,
-    /// Of the selected tests, by name.
+    /// The outcomes of the selected tests that have one, by name.
     entries: BTreeMap<String, Entry>,
     journal: File,
 }
@@ -32,7 +32,8 @@ struct Entry {
 }
 
 impl Results {
-    /// Forgets the earlier outcomes of the selected tests; with `resume`, not those that passed.
+    /// Locks the journal, and writes it again without the earlier outcomes of the selected tests,
+    /// which `names` lists. With `resume`, those that have passed stay.
     pub fn open(out: &Path, names: Vec<String>, commit: String, resume: bool) -> Result<Results> {
         let path = out.join(JOURNAL);
         let journal = File::options().create(true).append(true).open(&path);

@@ -15,29 +15,30 @@ pub struct Limits {
     pub waiting: usize,
 }
 
-/// `run` returns `None` for a test that has refused to run beside others.
+/// Runs each test with `run_case`, and passes its outcome to `record`. `run_case` returns `None`
+/// for a test that has refused to run beside others, which then runs alone.
 pub fn run(
     cases: &[Case],
     limits: Limits,
-    run: impl Fn(&Case, Company) -> Result<Option<Run>> + Sync,
+    run_case: impl Fn(&Case, Company) -> Result<Option<Run>> + Sync,
     record: impl FnMut(&Case, Run) -> Result<()> + Send,
 ) -> Result<()> {
-    let record = Mutex::new(record);
-    let record = |case: &Case, run| record.lock().expect("no panic")(case, run);
+    let recorder = Mutex::new(record);
+    let record = |case: &Case, run| recorder.lock().expect("no panic")(case, run);
     let with_load = |load| cases.iter().filter(move |case| case.load == load);
     let computing = Mutex::new(with_load(Load::Computes));
     let waiting = Mutex::new(with_load(Load::Waits));
-    // One entry for each worker.
+    // One entry for each worker thread: the queue from which it takes its tests.
     let mut queues = vec![&computing; limits.cores];
     queues.extend(vec![&waiting; limits.waiting]);
 
     let postponed = std::thread::scope(|scope| {
-        let start_worker = |queue: usize| {
-            let (queue, run, record) = (queues[queue], &run, &record);
+        let start_worker = |worker: usize| {
+            let (queue, run_case, record) = (queues[worker], &run_case, &record);
             scope.spawn(move || {
                 let mut postponed = Vec::new();
                 for case in std::iter::from_fn(|| queue.lock().expect("no panic").next()) {
-                    match run(case, Company::BesideOthers)? {
+                    match run_case(case, Company::BesideOthers)? {
                         Some(run) => record(case, run)?,
                         None => postponed.push(case),
                     }
@@ -53,7 +54,8 @@ pub fn run(
     let mut alone = postponed.concat();
     alone.sort_by_key(|case| &case.name);
     for case in alone.into_iter().chain(with_load(Load::WholeMachine)) {
-        record(case, run(case, Company::Alone)?.expect("a test that runs alone has an outcome"))?;
+        let run = run_case(case, Company::Alone)?;
+        record(case, run.expect("a test that runs alone has an outcome"))?;
     }
     Ok(())
 }

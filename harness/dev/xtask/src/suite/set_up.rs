@@ -1,4 +1,4 @@
-//! What the tests need so that none is skipped.
+//! Checks and fetches what the tests need so that none is skipped.
 //!
 //! Downloads go to `target/tools`, and the browser's to its `node_modules`. System packages are
 //! only named: this module changes nothing else on the machine.
@@ -10,7 +10,8 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use xshell::{Shell, cmd};
 
-/// A package of Debian, and a shell command that succeeds if the machine has it or an equivalent.
+/// The first suite that needs a package of Debian, its name, and a shell command that succeeds if
+/// the machine has it or an equivalent.
 const PACKAGES: &[(Suite, &str, &str)] = &[
     (Suite::Default, "chromium", "command -v chromium"),
     (Suite::Default, "e2fsprogs", "command -v mkfs.ext4"),
@@ -48,8 +49,10 @@ const PACKAGES: &[(Suite, &str, &str)] = &[
 
 /// Programs that Debian 12 lacks, or has in too old a version.
 struct Tool {
+    /// The first suite that needs it.
     suite: Suite,
     name: &'static str,
+    /// A shell command that succeeds if the machine has a suitable version.
     probe: &'static str,
     conda_packages: &'static str,
 }
@@ -102,7 +105,8 @@ const TOOLS_OF_MANUAL: [Tool; 2] = [
     },
 ];
 
-/// A variable, and the part and release that get-kafka.sh fetches if the variable is not set.
+/// The first suite that needs a variable, its name, and the part and release that get-kafka.sh
+/// fetches if the variable is not set.
 const KAFKA_HOMES: [(Suite, &str, &str, &str); 3] = [
     (Suite::Default, "HIGHWATER_KAFKA_HOME", "kafka", "4.3.1"),
     (Suite::Default, "HIGHWATER_MIRROR_HOME", "mirror-maker", "4.3.1"),
@@ -155,7 +159,8 @@ pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> 
     let mut variables = vec![
         ("PATH", path),
         (skipped::REQUIRE, "all".into()),
-        // Nodes run too briefly for the second compiler, and start a third sooner without it.
+        // Nodes run too briefly for the JVM's optimising compiler. Without it, their start is
+        // shorter by a third.
         ("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC".into()),
         (
             "HIGHWATER_KAFKA_RELEASES",
@@ -168,7 +173,7 @@ pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> 
         }
         let home = tools.join(format!("{part}-{version}"));
         let script = workspace::root().join("harness/dev/scripts/get-kafka.sh");
-        once(sh, home.join("fetched"), "", cmd!(sh, "{script} {home} {version} {part}"))?;
+        download_once(sh, home.join("fetched"), "", cmd!(sh, "{script} {home} {version} {part}"))?;
         if variable == "HIGHWATER_KAFKA_HOME" {
             // With the archive of classes, Kafka's tools start in half the time. Another build of
             // Java ignores it, and would print an error that looks like one of the tool.
@@ -183,7 +188,7 @@ pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> 
     let browser = workspace::root().join("reports/tests/browser");
     let versions = sh.read_file(browser.join("package-lock.json"))?;
     let install = cmd!(sh, "npm ci --prefix {browser} --no-audit --no-fund");
-    once(sh, browser.join("node_modules/.fetched"), &versions, install)?;
+    download_once(sh, browser.join("node_modules/.fetched"), &versions, install)?;
     Ok(variables)
 }
 
@@ -209,7 +214,7 @@ fn fetch_tools<'a>(
         for Tool { name, conda_packages, .. } in missing {
             let (prefix, packages) = (tools.join(name), conda_packages.split(' '));
             let create = cmd!(sh, "micromamba create -y -p {prefix} -c conda-forge {packages...}");
-            once(sh, prefix.join("fetched"), conda_packages, create)?;
+            download_once(sh, prefix.join("fetched"), conda_packages, create)?;
             path.insert(0, prefix.join("bin"));
         }
     }
@@ -217,7 +222,7 @@ fn fetch_tools<'a>(
 }
 
 /// Runs a download, unless the file `marker` shows that it has succeeded for these `versions`.
-fn once(sh: &Shell, marker: PathBuf, versions: &str, download: xshell::Cmd) -> Result<()> {
+fn download_once(sh: &Shell, marker: PathBuf, versions: &str, download: xshell::Cmd) -> Result<()> {
     if sh.read_file(&marker).is_ok_and(|fetched| fetched == versions) {
         return Ok(());
     }

@@ -17,12 +17,13 @@ use targets::external::volume;
 
 /// The highest load of a plan without a limit.
 const BYTES_PER_S_MAX: u64 = 128_000_000;
-/// The steps, in thousandths of the highest rate.
+/// The rates that are measured, called steps, in thousandths of the highest rate.
 const STEPS_PER_MILLE: [u64; 5] = [4, 20, 100, 400, 1_000];
 /// A rate is sustained if the high watermarks grow by this part of it. They move once in a round
 /// trip, so a short measurement is not more exact.
 const SUSTAINED_SHARE: f64 = 0.9;
-/// Threads that wait for each other leave some time idle even if the processors limit them.
+/// A machine that is busy for this part of the time may limit the load. Threads that wait for each
+/// other leave some time idle even if the processors limit them.
 const BUSY_SHARE: f64 = 0.8;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -52,14 +53,16 @@ pub fn rates(plans: &[&Plan]) -> Result<Vec<u64>, &'static str> {
 
 /// The most bytes that the steps with these rates write to a broker, for so many settings.
 pub fn bytes_max(plan: &Plan, rates: &[u64], settings: usize, trials: u32) -> u64 {
+    // Each step begins with one more load, which warms up the brokers.
     let loads = f64::from(trials) * settings as f64 + 1.0;
     let records = rates.iter().sum::<u64>() as f64 * step_length(plan).as_secs_f64() * loads;
     let bytes = (records * record_bytes(plan) as f64) as u64;
-    // On a large cluster, few partitions are on few brokers.
+    // A topic with few partitions may use only some of the brokers.
     let brokers =
         plan.target.nodes.min(plan.topic.partitions.max(plan.topic.replication_factor.into()));
-    let even = bytes.saturating_mul(plan.topic.replication_factor.into()) / u64::from(brokers);
-    plan.topic.share_of_fullest_broker(bytes).unwrap_or(even)
+    let even_share =
+        bytes.saturating_mul(plan.topic.replication_factor.into()) / u64::from(brokers);
+    plan.topic.share_of_fullest_broker(bytes).unwrap_or(even_share)
 }
 
 fn record_bytes(plan: &Plan) -> u64 {
@@ -72,6 +75,7 @@ fn step_length(plan: &Plan) -> Duration {
 
 pub struct RisingLoad<'a> {
     plan: &'a Plan,
+    /// The producer of each setting, in the order of the costs.
     meters: &'a [Meter],
     bootstrap: &'a Bootstrap,
     admin: Admin,
@@ -87,7 +91,8 @@ struct Measurements {
     latency_p50_ms: Samples,
     latency_p99_ms: Samples,
     committed_per_s: Samples,
-    /// Of the processors or of a thread of highwater, whichever is higher. Empty: unknown.
+    /// The part of the time in which the processors were busy, or the busiest thread of highwater,
+    /// whichever is higher. Empty: unknown.
     busy_share: Samples,
 }
 
@@ -107,55 +112,64 @@ impl<'a> RisingLoad<'a> {
     pub fn measure(&mut self, rate: u64, costs: &mut [Cost]) -> Result<()> {
         let is_rising =
             |cost: &Cost| cost.missing.is_none() && cost.steps.iter().all(|step| step.is_sustained);
-        let mut rows = Vec::from_iter((0..costs.len()).filter(|row| is_rising(&costs[*row])));
-        let Some(&last) = rows.last() else { return Ok(()) };
-        if let Err(why) = self.reserve_space(rate, rows.len()) {
+        // The settings that take part, by their index in `costs`.
+        let mut settings =
+            Vec::from_iter((0..costs.len()).filter(|setting| is_rising(&costs[*setting])));
+        let Some(&last) = settings.last() else { return Ok(()) };
+        if let Err(why) = self.reserve_space(rate, settings.len()) {
             let why = format!("the load did not rise to {rate} records a second: {why:#}");
-            rows.iter().for_each(|row| costs[*row].missing = Some(why.clone()));
+            settings.iter().for_each(|setting| costs[*setting].missing = Some(why.clone()));
             return Ok(());
         }
-        // It warms up the brokers.
-        self.load(last, rate, &mut Measurements::default())?;
+        // The first load only warms up the brokers, and its result is dropped.
+        self.run_trial(last, rate, &mut Measurements::default())?;
         let mut measured = vec![Measurements::default(); costs.len()];
         for _ in 0..self.trials {
-            rows.iter().try_for_each(|row| self.load(*row, rate, &mut measured[*row]))?;
-            // So a drift of the machine favours no setting.
-            rows.reverse();
+            for &setting in &settings {
+                self.run_trial(setting, rate, &mut measured[setting])?;
+            }
+            // The order alternates, so that a drift in the machine's speed favours no setting.
+            settings.reverse();
         }
-        for row in rows {
-            std::mem::take(&mut measured[row]).add_to(&mut costs[row], rate);
+        for setting in settings {
+            std::mem::take(&mut measured[setting]).add_to(&mut costs[setting], rate);
         }
         Ok(())
     }
 
+    /// Counts the bytes of the next step as written, and fails if the disks have no room for them.
     fn reserve_space(&mut self, rate: u64, settings: usize) -> Result<()> {
         let brokers = self.admin.cluster(Some(&[]))?.brokers;
         // Local brokers share one disk.
-        let sharing = if self.plan.target.kind == TargetKind::External { 1 } else { brokers.len() };
+        let brokers_per_disk =
+            if self.plan.target.kind == TargetKind::External { 1 } else { brokers.len() };
         let bytes = bytes_max(self.plan, &[rate], settings, self.trials);
         self.written_bytes =
-            self.written_bytes.saturating_add(bytes.saturating_mul(sharing as u64));
+            self.written_bytes.saturating_add(bytes.saturating_mul(brokers_per_disk as u64));
         volume::check(self.written_bytes, self.bootstrap, &brokers, "time.throughput=1s")
             .map(drop)
             .map_err(|why| anyhow!(why))
     }
 
-    fn load(&mut self, row: usize, rate: u64, measured: &mut Measurements) -> Result<()> {
+    /// Sends at this rate with one setting, adds the result to `measured`, and waits until the
+    /// followers have caught up.
+    fn run_trial(&mut self, setting: usize, rate: u64, measured: &mut Measurements) -> Result<()> {
         (self.may_continue)()?;
-        let (meter, length) = (&self.meters[row], step_length(self.plan));
+        let (meter, length) = (&self.meters[setting], step_length(self.plan));
         let (load, samples, machine_share) = std::thread::scope(|scope| {
             let (connecting, connected) = channel::<()>();
             let producer = scope.spawn(move || meter.load(rate, length, || drop(connecting)));
             // Returns when the producer has dropped the sender.
             let _ = connected.recv();
-            let (began, before, mut samples) = (Instant::now(), ProcessorTimes::now(), Vec::new());
+            let (began, times_before) = (Instant::now(), ProcessorTimes::now());
+            let mut samples = Vec::new();
             while !producer.is_finished() && began.elapsed() < length {
                 samples.extend(self.committed(meter).map(|records| (began.elapsed(), records)));
                 std::thread::park_timeout(SAMPLE_INTERVAL);
             }
-            let busy = before.and_then(ProcessorTimes::busy_share);
+            let machine_share = times_before.and_then(ProcessorTimes::busy_share);
             let load = producer.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-            (load, samples, busy)
+            (load, samples, machine_share)
         });
         let load = load.with_context(|| format!("a send failed at {rate} records a second"))?;
         measured.latency_p50_ms.push(percentile_ms(&load.latencies, 50));
@@ -195,8 +209,10 @@ impl<'a> RisingLoad<'a> {
 impl Measurements {
     fn add_to(self, cost: &mut Cost, rate_per_s: u64) {
         let Measurements { latency_p50_ms, latency_p99_ms, committed_per_s, busy_share } = self;
-        let is_sustained = committed_per_s.median() >= Some(SUSTAINED_SHARE * rate_per_s as f64);
+        let needed_per_s = SUSTAINED_SHARE * rate_per_s as f64;
+        let is_sustained = committed_per_s.median().is_some_and(|median| median >= needed_per_s);
         let is_machine_busy = busy_share.median().map(|share| share >= BUSY_SHARE);
+        // The throughput is the cluster's limit only if this machine had time left.
         if !is_sustained && is_machine_busy == Some(false) {
             cost.throughput_per_s = committed_per_s;
         }
@@ -210,7 +226,8 @@ impl Measurements {
     }
 }
 
-/// Without the first quarter of the time, in which the queues fill.
+/// The records a second by which the sampled high watermarks grew. It leaves out the first quarter
+/// of the time, in which the queues fill.
 fn growth_per_s(samples: &[(Duration, i64)]) -> Option<f64> {
     let ((end, last), earlier) = samples.split_last()?;
     let (start, first) = earlier.iter().rfind(|(at, _)| *at <= *end / 4).or(earlier.first())?;

@@ -13,13 +13,20 @@ use plan::{Fault, Millis, Site};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
+    /// The fault phase has not begun.
     Planned,
+    /// The drill waits for its planned time.
     Scheduled,
+    /// The nemesis is to inject the outage.
     Requested,
+    /// The nemesis is to confirm the outage.
     Injected,
+    /// The planned time for detecting the outage passes.
     Detecting,
     FailingOver,
+    /// The application runs on B while the outage lasts.
     Holding,
+    /// The outage is being healed.
     Restoring,
     FailingBack,
     Over,
@@ -27,11 +34,13 @@ enum Step {
 
 pub struct Failover {
     planned: plan::Drill,
+    /// How the application loses cluster A.
     departure: Departure,
     application: Drill,
-    /// Of each wait for the cluster or for the application.
+    /// The limit of each wait for the cluster or for the application.
     limit: Millis,
     step: Step,
+    /// When the current step began.
     since_ms: u64,
 }
 
@@ -45,7 +54,7 @@ impl Failover {
         Failover { planned, departure, application, limit, step: Step::Planned, since_ms: 0 }
     }
 
-    /// `nemesis`: that of A if A is killed, otherwise that of the workers.
+    /// Plans the outage with the nemesis: that of A if A is killed, otherwise that of the workers.
     pub fn plan(&self, nemesis: &mut Nemesis) {
         let at_ms = self.planned.at.0;
         match self.departure {
@@ -66,7 +75,7 @@ impl Failover {
         self.step == Step::Over
     }
 
-    /// To be called before all faults are healed.
+    /// Ends the drill at any step. Call it before all faults are healed.
     pub fn end(&mut self) {
         if (Step::Injected..Step::Restoring).contains(&self.step) {
             self.application.returning();
@@ -74,7 +83,8 @@ impl Failover {
         self.step = Step::Over;
     }
 
-    /// Returns why the drill has failed, once.
+    /// Enters the next step if the current one is done. If the drill has failed instead, ends it
+    /// and returns why.
     pub(super) fn advance(
         &mut self,
         now_ms: u64,
@@ -86,12 +96,13 @@ impl Failover {
             self.enter(next, now_ms, nemesis, progress);
             return None;
         }
-        let why = self.failure(waited, nemesis)?;
+        let why = self.why_failed(waited, nemesis)?;
         self.end();
         nemesis.end_outage(now_ms);
         Some(format!("the failover drill is incomplete: {why}"))
     }
 
+    /// The next step, if the current one is done. A drill without an outage waits for none.
     fn next(&self, waited: Millis, nemesis: &Nemesis) -> Option<Step> {
         let outage_is = |state| nemesis.outage_state().is_none_or(|actual| actual == state);
         let is_healthy = self.departure != Departure::Killed || nemesis.serves_after_outage();
@@ -143,7 +154,7 @@ impl Failover {
         }
     }
 
-    fn failure(&self, waited: Millis, nemesis: &Nemesis) -> Option<String> {
+    fn why_failed(&self, waited: Millis, nemesis: &Nemesis) -> Option<String> {
         let what = match self.step {
             Step::Injected if nemesis.outage_state() == Some(FaultState::NotConfirmed) => {
                 return Some("the outage was not confirmed".to_string());

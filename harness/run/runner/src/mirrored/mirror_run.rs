@@ -21,7 +21,7 @@ use store::run_record::RunRecord;
 use store::{MIRROR_FAULTS, MIRROR_HISTORY, RunDir};
 use targets::mirror::Workers;
 
-/// Of the drill's producers, if the workload has no limit.
+/// The rate of the drill's producers, if the workload's rate is unlimited.
 const DRILL_RATE_PER_S: u64 = 1_000;
 
 pub struct MirrorRun<'a> {
@@ -29,7 +29,7 @@ pub struct MirrorRun<'a> {
     mirror: &'a Mirror,
     seed: u64,
     keeps_topics: bool,
-    /// That of cluster A.
+    /// The run directory of cluster A.
     directory: RunDir,
     workers: Option<Workers>,
     watch: Option<MirrorWatch>,
@@ -54,7 +54,8 @@ impl<'a> MirrorRun<'a> {
         }
     }
 
-    /// The watch creates its topics and groups first, so that the workers find them at once.
+    /// Starts the watch, and then the workers, so that they find its topics and groups at once. The
+    /// arrays have cluster A first, and then B.
     pub fn start(
         &mut self,
         loads: [&ActiveVariant; 2],
@@ -135,7 +136,7 @@ impl<'a> MirrorRun<'a> {
         }
     }
 
-    /// A cluster that highwater did not start is not harmed.
+    /// The failover drill, if the plan has one. It does not harm an external cluster.
     pub fn failover(&self) -> Option<Failover> {
         let departure = match (self.plan.target.kind, &self.workers) {
             (TargetKind::Bundled | TargetKind::Kafka, _) => Departure::Killed,
@@ -146,7 +147,8 @@ impl<'a> MirrorRun<'a> {
         Some(Failover::new(self.mirror.drill?, departure, application, self.mirror.catch_up))
     }
 
-    /// Completes the mirror history. An error ends the faults on both clusters.
+    /// Waits until the mirror copies, injects the faults on its workers, and reads the copies. An
+    /// error ends the faults on both clusters.
     pub fn record(
         &mut self,
         mut party: Party,
@@ -165,7 +167,9 @@ impl<'a> MirrorRun<'a> {
         let watch = self.watch.as_mut().expect("the watch was started");
         watch.wait_until_copying(&|| interrupt.is_set(), &mut |waiting_for| {
             progress.tick(&format!("waiting for {waiting_for}"));
-            party.ended().map_or(Ok(()), |why| Err(Refused::could_not_run(why)))?;
+            if let Some(why) = party.why_ended() {
+                return Err(Refused::could_not_run(why).into());
+            }
             self.workers.iter_mut().try_for_each(|workers| workers.require_running())
         })
     }
@@ -200,7 +204,7 @@ impl<'a> MirrorRun<'a> {
         let watch = self.watch.as_mut().expect("the watch was started");
         // A run that has ended early does not wait long for the mirror.
         let is_healed =
-            party.have_all_recovered() && party.ended().is_none() && !interrupt.is_set();
+            party.have_all_recovered() && party.why_ended().is_none() && !interrupt.is_set();
         let mut reassigned_at = self.workers.as_ref().and_then(Workers::reassigned_at);
         watch.catch_up_and_read(is_healed, &|| interrupt.is_urgent(), &mut |waiting_for| {
             progress.tick(&format!("waiting for {waiting_for}"));
@@ -208,6 +212,7 @@ impl<'a> MirrorRun<'a> {
             let restarts = workers.supervise(&BTreeSet::new());
             restarts.iter().for_each(|line| progress.event(line));
             let before = std::mem::replace(&mut reassigned_at, workers.reassigned_at());
+            // The first reassignment counts too, because `None` is less than any time.
             let rebalance = (reassigned_at > before).then_some(Disturbance::Rebalance);
             restarts.into_iter().map(|why| Disturbance::Restart { why }).chain(rebalance).collect()
         })
@@ -218,7 +223,7 @@ impl<'a> MirrorRun<'a> {
     }
 
     /// Adds the mirror to the record of cluster A.
-    pub fn describe(&self, record: &mut RunRecord) {
+    pub fn add_to_record(&self, record: &mut RunRecord) {
         record.versions.insert(reports::facts::MIRROR.to_string(), self.name());
         record
             .user_names

@@ -14,7 +14,8 @@ use std::time::Duration;
 use targets::mirror::Workers;
 
 const STEP: Duration = Duration::from_millis(10);
-/// The time to compute the lag grows with the producers that the run has had.
+/// The status is not shown at every step: computing its lag takes longer with each producer that
+/// the run has had.
 const STATUS_EVERY_MS: u64 = 500;
 
 pub struct WorkerFaults<'s, 'a> {
@@ -31,9 +32,11 @@ pub struct WorkerFaults<'s, 'a> {
 }
 
 impl WorkerFaults<'_, '_> {
-    /// Ends when both clusters have settled. Returns warnings.
+    /// Injects and heals the faults, and waits until both clusters have settled. Returns warnings.
     pub fn run(mut self, time: Time) -> Result<Vec<String>> {
-        self.party.failover.iter().for_each(|failover| failover.plan(&mut self.stepper.nemesis));
+        if let Some(failover) = &self.party.failover {
+            failover.plan(&mut self.stepper.nemesis);
+        }
         let injected = self.inject(time);
         self.party.failover.iter_mut().for_each(Failover::end);
         let healed = injected.and_then(|()| self.heal(time));
@@ -67,7 +70,7 @@ impl WorkerFaults<'_, '_> {
         self.wait_for_all(Milestone::FaultsOver)
     }
 
-    /// Only a second interruption ends the healing early.
+    /// Heals all faults, and waits for the other parties. Only a second signal cuts healing short.
     fn heal(&mut self, time: Time) -> Result<()> {
         self.control.progress.set_phase("heal");
         let (end_ms, interrupt) = (self.now_ms() + time.heal.0, self.control.interrupt);
@@ -140,7 +143,7 @@ impl WorkerFaults<'_, '_> {
     }
 
     fn is_interrupted(&self) -> bool {
-        self.control.interrupt.is_set() || self.party.ended().is_some()
+        self.control.interrupt.is_set() || self.party.why_ended().is_some()
     }
 
     fn now_ms(&self) -> u64 {

@@ -27,6 +27,7 @@ pub struct ClusterLog {
 /// The observations of one variant.
 struct Sink {
     topics: Vec<String>,
+    /// Its groups, transactional ids and share partitions, each of which has a coordinator.
     coordinated: Vec<Coordinated>,
     observations: Vec<Observation>,
     file: File,
@@ -58,12 +59,12 @@ impl ClusterLog {
     pub fn start(variants: &[ActiveVariant], clock: Clock) -> Result<ClusterLog> {
         let sinks: Vec<Sink> = variants.iter().map(Sink::create).collect::<Result<_>>()?;
         let (sender, received) = channel();
-        let seen = sender.clone();
+        let probe_sender = sender.clone();
         let bootstrap = &variants[0].bootstrap;
         let topics: Vec<String> = sinks.iter().flat_map(|sink| sink.topics.clone()).collect();
         let probes = describe_probe::start(bootstrap, &topics, clock, move |observation| {
             // The receiver is dropped at the end of the run.
-            let _ = seen.send(observation);
+            let _ = probe_sender.send(observation);
         });
         let observer = observer::start(
             bootstrap,

@@ -61,7 +61,7 @@ fn probe(
         }
         let pause = match result {
             Err(error) if error.is_retriable() => RETRY_INTERVAL,
-            // The description of many partitions is work for the brokers.
+            // Describing many partitions loads the brokers, so a slow request gets a longer pause.
             _ => INTERVAL.max(sent.elapsed() * 4),
         };
         if !stop.sleep(pause) {
@@ -80,7 +80,8 @@ struct Answers {
 }
 
 impl Answers {
-    /// The result of a request as changes, each with its time.
+    /// Adds the result of a request. Returns the changes that it shows: each has a time, and
+    /// whether requests get responses from then on.
     fn update(&mut self, sent_ms: u64, now_ms: u64, is_answered: bool) -> Vec<(u64, bool)> {
         let mut changes = Vec::new();
         let since_ms = *self.waiting_since_ms.get_or_insert(sent_ms);

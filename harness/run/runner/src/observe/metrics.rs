@@ -47,7 +47,9 @@ pub fn start(
     let mut pollers = Pollers::default();
     for (node, address) in nodes {
         let (name, lines, excluded) = (format!("metrics-{node}"), lines.clone(), excluded.clone());
-        pollers.spawn(&name, move |stop| ask(&node, address, &excluded, clock, &lines, stop));
+        pollers.spawn(&name, move |stop| {
+            scrape_until_stopped(&node, address, &excluded, clock, &lines, stop)
+        });
     }
     Ok(Collection { pollers, lines })
 }
@@ -83,7 +85,7 @@ impl Lines {
     }
 }
 
-fn ask(
+fn scrape_until_stopped(
     node: &str,
     address: SocketAddr,
     excluded: &ExcludedNodes,

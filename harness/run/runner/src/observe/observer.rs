@@ -26,7 +26,7 @@ struct Observer {
     admin: Admin,
     /// The address of the broker that responded last.
     source: String,
-    /// Until then, that broker's metadata may be older than that of the one before.
+    /// Until this time, the metadata of `source` may be older than that of the broker before it.
     source_may_lag_until_ms: u64,
     topics: Vec<String>,
     /// The observed groups and transactional ids with their coordinators; the outer `None`: not
@@ -37,8 +37,10 @@ struct Observer {
     ids: BTreeMap<usize, Vec<[u8; 16]>>,
     /// By topic and partition.
     partitions: BTreeMap<(usize, u32), PartitionState>,
+    /// The last reported quorum and brokers, with their times set to 0.
     quorum: Option<Observation>,
     brokers: Option<Observation>,
+    /// The last request for the topics has failed.
     blind: bool,
     /// When the harness last continued after a pause.
     resumed: Option<Instant>,
@@ -112,7 +114,8 @@ impl Observer {
         }
     }
 
-    /// Returns whether all requests got a response, and none of it was left out as uncertain.
+    /// Requests the state once, and passes its changes to `see`. Returns whether all requests got a
+    /// response, and no partition was left out as possibly outdated.
     fn look(&mut self, see: &mut dyn FnMut(Observation)) -> bool {
         if running_time::resumed() != self.resumed {
             self.resumed = running_time::resumed();
@@ -164,40 +167,46 @@ impl Observer {
                     sees_all = false;
                     continue;
                 }
-                self.partition(index, state, see);
+                self.report_partition(index, state, see);
             }
         }
         if sees_all {
             self.reports_all = false;
         }
-        self.coordinators(see);
-        let quorum = self.admin.quorum();
-        sees_all &= quorum.is_ok();
-        if let Ok(quorum) = quorum {
-            let leader = Some(quorum.leader).filter(|&id| id >= 0);
-            let seen = |at_ms| Observation::Quorum {
-                at_ms,
-                leader,
-                epoch: quorum.epoch,
-                voters: quorum.voters.clone(),
-                observers: quorum.observers.clone(),
-            };
-            report_change(&mut self.quorum, seen, self.clock.ms(), see);
-        }
-        let brokers = self.admin.registered_brokers();
-        sees_all &= brokers.is_ok();
-        if let Ok(brokers) = brokers {
-            let ids = |fenced: bool| {
-                let matching = brokers.iter().filter(|broker| broker.fenced == fenced);
-                Vec::from_iter(matching.map(|broker| broker.id))
-            };
-            let seen = |at_ms| Observation::Brokers { at_ms, alive: ids(false), fenced: ids(true) };
-            report_change(&mut self.brokers, seen, self.clock.ms(), see);
-        }
+        self.report_coordinators(see);
+        sees_all &= self.report_quorum(see);
+        sees_all &= self.report_brokers(see);
         sees_all
     }
 
-    fn coordinators(&mut self, see: &mut dyn FnMut(Observation)) {
+    /// Returns whether the request succeeded.
+    fn report_quorum(&mut self, see: &mut dyn FnMut(Observation)) -> bool {
+        let Ok(quorum) = self.admin.quorum() else { return false };
+        let leader = Some(quorum.leader).filter(|&id| id >= 0);
+        let seen = |at_ms| Observation::Quorum {
+            at_ms,
+            leader,
+            epoch: quorum.epoch,
+            voters: quorum.voters.clone(),
+            observers: quorum.observers.clone(),
+        };
+        report_change(&mut self.quorum, seen, self.clock.ms(), see);
+        true
+    }
+
+    /// Returns whether the request succeeded.
+    fn report_brokers(&mut self, see: &mut dyn FnMut(Observation)) -> bool {
+        let Ok(brokers) = self.admin.registered_brokers() else { return false };
+        let ids = |fenced: bool| {
+            let matching = brokers.iter().filter(|broker| broker.fenced == fenced);
+            Vec::from_iter(matching.map(|broker| broker.id))
+        };
+        let seen = |at_ms| Observation::Brokers { at_ms, alive: ids(false), fenced: ids(true) };
+        report_change(&mut self.brokers, seen, self.clock.ms(), see);
+        true
+    }
+
+    fn report_coordinators(&mut self, see: &mut dyn FnMut(Observation)) {
         for key_type in [KeyType::Group, KeyType::Transaction, KeyType::Share] {
             let key = |subject: &Coordinated| match (key_type, subject) {
                 (KeyType::Group, Coordinated::Group(id))
@@ -246,6 +255,7 @@ impl Observer {
         }
     }
 
+    /// Whether the ISR seems to have grown just after the observer changed to another broker.
     /// Responses have no partition epoch, so an ISR from before a replica left looks as if that
     /// replica had joined again. Its unclean election would then count as a clean one.
     fn may_be_outdated(&self, index: usize, state: &PartitionState) -> bool {
@@ -255,9 +265,14 @@ impl Observer {
             && state.isr.iter().any(|replica| !before.isr.contains(replica))
     }
 
-    /// Ignores old metadata: brokers learn of changes at different times, and a leader epoch never
-    /// decreases.
-    fn partition(&mut self, index: usize, state: PartitionState, see: &mut dyn FnMut(Observation)) {
+    /// Passes on the state if it has changed. A lower leader epoch is old metadata, and is ignored:
+    /// brokers learn of changes at different times.
+    fn report_partition(
+        &mut self,
+        index: usize,
+        state: PartitionState,
+        see: &mut dyn FnMut(Observation),
+    ) {
         if let Some(before) = self.partitions.get(&(index, state.partition)) {
             if state.leader_epoch < before.leader_epoch {
                 return;
@@ -272,7 +287,7 @@ impl Observer {
     }
 }
 
-/// Passes on an observation if anything but its time has changed.
+/// Passes on an observation if anything but its time has changed. `seen` builds it for a time.
 fn report_change(
     before: &mut Option<Observation>,
     seen: impl Fn(u64) -> Observation,
@@ -375,7 +390,7 @@ mod tests {
     #[test]
     fn a_larger_isr_from_another_broker_counts_once_that_broker_could_catch_up() {
         let mut observer = observer();
-        observer.partition(0, state(0), &mut drop);
+        observer.report_partition(0, state(0), &mut drop);
         let full = |epoch, at_ms| PartitionState { at_ms, isr: vec![1, 2], ..state(epoch) };
         observer.note_source("n1:9092".into(), 100);
         assert!(!observer.may_be_outdated(0, &full(0, 100)));
@@ -394,10 +409,10 @@ mod tests {
             other => panic!("{other:?}"),
         };
         assert_eq!(observer.register_id(0, [1; 16]), Incarnation::First);
-        observer.partition(0, state(4), &mut see);
+        observer.report_partition(0, state(4), &mut see);
         assert_eq!(observer.register_id(0, [2; 16]), Incarnation::Recreated);
         // The leader epochs of the new topic start at 0.
-        observer.partition(0, state(0), &mut see);
+        observer.report_partition(0, state(0), &mut see);
         assert_eq!(observer.register_id(0, [1; 16]), Incarnation::Deleted);
         assert_eq!(observer.register_id(0, [2; 16]), Incarnation::Recreated);
         assert_eq!(epochs, [4, 0]);

@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_millis(150);
-/// For a broker without a replica of the topic.
+/// The interval for a broker without a replica of the topic.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(400);
 
@@ -61,7 +61,8 @@ fn sample(sampler: &mut BrokerSampler, broker: i32, at_ms: u64) -> Option<Offset
     if known.is_empty() || has_replicas && log_ends.is_empty() {
         return None;
     }
-    // In this order, only an open transaction makes the second offset lower than the first.
+    // The last stable offset is requested after the high watermark, so that only an open
+    // transaction can make it the lower one.
     let [high_watermarks, stable] = [OffsetSpec::Latest, OffsetSpec::LastStable]
         .map(|spec| sampler.leader_offsets(&known, spec).unwrap_or_default());
     let led = high_watermarks.into_iter().filter_map(|(partition, high_watermark)| {

@@ -28,10 +28,12 @@ pub fn start(plan: &Plan, variants: &[ActiveVariant]) -> Pollers {
     pollers
 }
 
+/// Whether retention may delete records within the longest time that the run can take.
 fn may_expire(time: plan::Time, topics: &[CreatedTopic]) -> bool {
     let phases = [time.warm_up, time.baseline, time.run, time.heal, time.settle, time.check];
     let length_ms = phases.iter().fold(0, |sum: i64, phase| sum.saturating_add_unsigned(phase.0));
-    topics.iter().any(|topic| topic.settings.may_expire(length_ms, i64::MAX))
+    let unlimited_bytes = i64::MAX;
+    topics.iter().any(|topic| topic.settings.may_expire(length_ms, unlimited_bytes))
 }
 
 fn record_log_starts(mut admin: Admin, context: &Context, stop: &Stop) {

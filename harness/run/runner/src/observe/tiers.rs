@@ -1,5 +1,6 @@
-//! Records where the tiers of each log begin, and has historical readers start in the remote one:
-//! at an offset, or at the answer of a search by time.
+//! Tests tiered storage during the load. Records where the local and the remote tier of each log
+//! begin, and runs *historical readers*, which read old records from the remote tier. Each read
+//! starts at a random offset, or at the result of a search by time.
 
 use super::pollers::Pollers;
 use crate::variant::ActiveVariant;
@@ -17,7 +18,7 @@ use std::time::Duration;
 use suite::{Context, HistoricalReader};
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Between two reads of a reader.
+/// The pause between two reads of a reader.
 const PAUSE: Duration = Duration::from_millis(300);
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 const READERS: [(&str, Isolation); 2] =
@@ -47,8 +48,9 @@ impl ObservedLog {
         self.ends.push_back(Position { offset: tiers.end, wall_ms: wall_ms() });
     }
 
-    /// An offset that only the remote tier has, often one at its edges, and a time near its send.
-    fn choose(&self, random: &mut Random) -> Option<Position> {
+    /// Draws an offset that only the remote tier has, often its first or last one, and a time near
+    /// the send of that record.
+    fn draw_start(&self, random: &mut Random) -> Option<Position> {
         let last = self.tiers.remote_only().checked_sub(1)?;
         let offset = self.tiers.start.saturating_add_unsigned(match random.below(8) {
             0 | 1 => 0,
@@ -122,13 +124,14 @@ impl Reads {
     fn read_once(&mut self, context: &Context, stop: &Stop) {
         let before = context.topic.current();
         let is_current = || !before.is_deleted && context.topic.current() == before;
-        let Some((log, start)) = self.choose() else { return };
+        let Some((log, start)) = self.draw_start() else { return };
         let Some((_, topic)) = context.current_topics().find(|(topic, _)| *topic == log.topic)
         else {
             return;
         };
         let mut from = start.offset;
-        if self.random.below(2) == 0 {
+        let searches_by_time = self.random.below(2) == 0;
+        if searches_by_time {
             match tiers::search(&mut self.admin, &topic.name, log.partition, start.wall_ms) {
                 Ok(Some(search)) if is_current() => {
                     context.history.note(Event::Searched { log, search });
@@ -136,7 +139,9 @@ impl Reads {
                     from = found;
                 }
                 Ok(_) => return,
-                Err(error) => context.history.note(Event::SearchFailed { log, error: name(error) }),
+                Err(error) => {
+                    context.history.note(Event::SearchFailed { log, error: error_name(error) })
+                }
             }
         }
         let goes_on = || is_current() && !stop.is_set();
@@ -144,15 +149,15 @@ impl Reads {
         let _ = self.reader.read(topic, log, from, goes_on);
     }
 
-    fn choose(&mut self) -> Option<(LogRef, Position)> {
+    fn draw_start(&mut self) -> Option<(LogRef, Position)> {
         let logs = self.logs.lock().expect("no holder of this lock panics");
         let index = self.random.below(logs.len().max(1) as u64);
         let (log, observed) = logs.iter().nth(index as usize)?;
-        Some((*log, observed.choose(&mut self.random)?))
+        Some((*log, observed.draw_start(&mut self.random)?))
     }
 }
 
-fn name(error: AdminError) -> String {
+fn error_name(error: AdminError) -> String {
     match error {
         AdminError::Broker { code, .. } => code,
         _ => "no response".to_owned(),

@@ -1,5 +1,5 @@
-//! What the cluster refuses or delays by its configuration: rights, policies and quotas, each with
-//! what to do next.
+//! Collects the clients' errors and throttling, and tells the user what to do about those that the
+//! cluster's configuration causes: missing rights, policies and quotas.
 
 use admin::refusals::advice;
 use clients::ClientKind;
@@ -45,8 +45,8 @@ impl Obstacles {
         *longest_ms = for_ms.max(*longest_ms);
     }
 
-    /// An error that will not pass, with what to do next. `has_group`: without one, readers work
-    /// whatever their rights on groups.
+    /// The first error that no retry can overcome, with advice. Unless the workload `has_group`,
+    /// missing rights on groups do not count, because its readers work without them.
     pub fn refusal(&self, prefix: &str, has_group: bool) -> Option<String> {
         let matters = |error: &&String| has_group || *error != "GroupAuthorizationFailed";
         self.reported().errors.keys().filter(matters).find_map(|error| {

@@ -33,9 +33,12 @@ impl NodeFiles {
 
     /// Gives the run the data of the stopped nodes, and their whole logs if it was not the first.
     pub fn move_to(&self, run: &RunDir, has_earlier_runs: bool) -> Result<()> {
-        let log = has_earlier_runs.then_some((LOG, "all-runs.log"));
+        let renames: &[(&str, &str)] = match has_earlier_runs {
+            true => &[(LOG, "all-runs.log"), ("data", "data")],
+            false => &[("data", "data")],
+        };
         for node in self.copied_bytes.keys() {
-            for (name, new_name) in log.into_iter().chain([("data", "data")]) {
+            for (name, new_name) in renames {
                 let from = self.directory.node_dir(node).join(name);
                 if from.exists() {
                     fs::rename(&from, run.node_dir(node).join(new_name))
@@ -46,7 +49,7 @@ impl NodeFiles {
         Ok(())
     }
 
-    /// What cannot be deleted only takes space.
+    /// Deletes the directory. Errors are ignored: what remains only takes space.
     pub fn delete(self) {
         let path = self.directory.path();
         let _ = fs::remove_dir_all(path);
@@ -55,6 +58,7 @@ impl NodeFiles {
     }
 }
 
+/// Copies a node's properties, and appends its log from `position` on. Returns the appended bytes.
 fn copy(from: &Path, position: u64, to: &Path) -> io::Result<u64> {
     fs::create_dir_all(to)?;
     fs::copy(from.join(PROPERTIES), to.join(PROPERTIES))?;

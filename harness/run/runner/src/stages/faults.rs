@@ -32,7 +32,7 @@ use model::fault::FaultRecord;
 use model::history::Phase;
 use nemesis::Nemesis;
 use nemesis::operator::Operator;
-use plan::{Plan, TargetKind};
+use plan::{Plan, Schedule, TargetKind};
 use recovery::FinalCheck;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -42,7 +42,11 @@ use topic_changes::TopicChanges;
 /// The longest wait in a step.
 const STEP_MS: u64 = 20;
 
-/// The ids of observed events leave room for those of the explorer and of the operator.
+/// The end of a wait that has no time limit.
+const NEVER_MS: u64 = u64::MAX;
+
+/// Observed events, which are what others do to the cluster, share their ids with the faults. Their
+/// ids begin at a multiple of this, and leave room for the faults of the explorer and the operator.
 const EVENT_IDS_FROM: u32 = 1_000;
 
 /// What the stage did to one variant.
@@ -52,7 +56,7 @@ pub struct Injected {
     /// Why the run ended early.
     pub interrupted: Option<String>,
     pub warnings: Vec<String>,
-    /// [`store::run_record::RunRecord::failed_nodes`]
+    /// By name, what happened to the nodes that failed without a fault.
     pub failed_nodes: BTreeMap<String, String>,
     pub final_check: FinalCheck,
     pub explored: Option<Explored>,
@@ -60,7 +64,7 @@ pub struct Injected {
 
 impl Injected {
     /// Records a failure after this stage.
-    pub fn node_failed(&mut self, node: &str, because: &str) {
+    pub fn add_failed_node(&mut self, node: &str, because: &str) {
         self.warnings.push(because.to_string());
         self.failed_nodes.entry(node.to_string()).or_insert(because.to_string());
     }
@@ -93,7 +97,7 @@ pub fn inject(
         stage.end_failed_rehearsal()?;
     }
     let lowered_rate = stage.lowered_rate_warning();
-    let injected = |VariantFaults { log, mut warnings, .. }| {
+    let into_injected = |VariantFaults { log, mut warnings, .. }| {
         let faults = log.records();
         warnings.extend(fault_log::warnings(&faults).chain(lowered_rate.clone()));
         Injected {
@@ -105,12 +109,39 @@ pub fn inject(
             explored: explored.take(),
         }
     };
-    Ok(stage.per_variant.into_iter().map(injected).collect())
+    Ok(stage.per_variant.into_iter().map(into_injected).collect())
+}
+
+fn create_nemesis(
+    plan: &Plan,
+    schedule: Schedule,
+    variants: &[ActiveVariant],
+    cluster: &mut dyn Cluster,
+) -> Nemesis {
+    let mut nemesis = Nemesis::new(plan, schedule, cluster.topology());
+    if plan.failover_count() > 0 {
+        let brokers = || variants[0].record.broker_settings.values();
+        // For each setting, the limit uses the highest value that any broker has.
+        let limit_ms = plan.failover_limit_ms(|name| {
+            brokers().filter_map(|settings| settings.get(name)?.as_ref()?.parse().ok()).max()
+        });
+        nemesis.set_failover_limit(limit_ms);
+        cluster.expect_faults_of(Duration::from_millis(limit_ms));
+    }
+    // The nemesis's waits include the further topics, unless a fault such as a reassignment changes
+    // only the first topic, and so gives it a state of its own.
+    let has_topic_faults = plan.faults().any(|fault| matches!(fault, plan::Fault::Topic(_)));
+    if !has_topic_faults || variants.len() > 1 {
+        let loaded = variants.iter().flat_map(|variant| variant.context.loaded_topics());
+        loaded.skip(1).for_each(|topic| nemesis.pair_with(&topic.name));
+    }
+    nemesis
 }
 
 /// The state of the stage for one variant.
 struct VariantFaults {
     log: FaultLog,
+    /// Decides when a partition needs an unclean election, as a human operator would.
     operator: Operator,
     warnings: Vec<String>,
 }
@@ -129,19 +160,22 @@ struct FaultStage<'s, 'a> {
     party: &'s mut Party,
     topic_changes: TopicChanges,
     load_status: LoadStatus,
-    /// A node has exited by itself in a round, whose episode would wait for it in vain.
+    /// A node has exited by itself in a round of an exploration. That ends the round, because the
+    /// explorer would wait for the node in vain.
     is_round_over: bool,
     /// How often the rate was halved during the warm-up.
     halvings: u64,
     failed_nodes: BTreeMap<String, String>,
     final_check: FinalCheck,
-    /// Is added to the number of an observed event.
+    /// The offset that is added to the id of each observed event.
     event_ids_from: u32,
+    /// The report that a watch keeps current.
     interim: Option<InterimReport>,
+    /// How often a watch has seen acknowledged records being truncated.
     truncations: u64,
     /// When the healing of a fault last began.
     healed_ms: Option<u64>,
-    /// Why the run was interrupted.
+    /// Why the run ends early, whether by a signal or for another reason.
     interrupted: Option<String>,
 }
 
@@ -165,27 +199,16 @@ impl<'s, 'a> FaultStage<'s, 'a> {
                 cluster.enable_admin_faults(topics::creation(&plan.topic, plan.topic.name.clone()))
             }
         }
-        let mut nemesis = Nemesis::new(plan, schedule, cluster.topology());
-        if plan.failover_count() > 0 {
-            let brokers = || variants[0].record.broker_settings.values();
-            let limit_ms = plan.failover_limit_ms(|name| {
-                brokers().filter_map(|settings| settings.get(name)?.as_ref()?.parse().ok()).max()
-            });
-            nemesis.set_failover_limit(limit_ms);
-            cluster.expect_faults_of(Duration::from_millis(limit_ms));
+        let mut nemesis = create_nemesis(plan, schedule, variants, cluster);
+        if let Some(failover) = &party.failover {
+            failover.plan(&mut nemesis);
         }
-        // A fault on the first topic only, such as a reassignment, gives it a state of its own.
-        let has_topic_faults = plan.faults().any(|fault| matches!(fault, plan::Fault::Topic(_)));
-        if !has_topic_faults || variants.len() > 1 {
-            let loaded = variants.iter().flat_map(|variant| variant.context.loaded_topics());
-            loaded.skip(1).for_each(|topic| nemesis.pair_with(&topic.name));
-        }
-        party.failover.iter().for_each(|failover| failover.plan(&mut nemesis));
         let next_id = nemesis.records().last().map_or(1, |last| last.id + 1);
         // In a round, an unclean election would excuse the losses that it looks for.
         let allows_operator = control.round.is_none() && control.watch.is_none();
         let reaction_ms = match plan.time.operator {
             Some(reaction) if allows_operator => reaction.0,
+            // With 0, the operator never acts.
             _ => 0,
         };
         let event_ids_from = match control.watch {
@@ -230,7 +253,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         let (run_ms, heal_ms) = (self.plan.time.run.0, self.plan.time.heal.0);
         self.wait_for_mirror()?;
         self.run_baseline()?;
-        self.name_baseline_errors();
+        self.warn_of_baseline_errors();
         if self.plan.target.kind == TargetKind::External
             && !self.is_interrupted()
             && let Some(why) = self.baseline_failure()
@@ -249,10 +272,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             None => self.run_schedule(began_ms)?,
         }
         if self.control.watch.is_some() {
-            // Records why the watch is interrupted, if it is.
-            self.step_until(u64::MAX, |stage| !stage.is_interrupted())?;
+            // This does not wait: if the watch is interrupted, it only records the reason.
+            self.step_until(NEVER_MS, |stage| !stage.is_interrupted())?;
         }
-        self.show_recovery()?;
+        self.wait_for_final_writes()?;
         self.wait_for_all(Milestone::FaultsOver)?;
         self.party.failover.iter_mut().for_each(Failover::end);
         if self.cluster.must_end().is_some() {
@@ -279,7 +302,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             None => format!("{} planned", self.stepper.nemesis.records().len()),
         };
         self.control.progress.phase("faults", &planned);
-        // Otherwise a fault that is due at once would be injected.
+        // An interrupted run must not begin the schedule, whose first fault may be due at once.
         if !self.is_interrupted() {
             self.party.failover.iter_mut().for_each(|failover| failover.begin(began_ms));
             let start = |round| Exploration::start(round, &self.variants[0], self.control.clock);
@@ -287,7 +310,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.stepper.notify(plan::Event::Begin);
         }
         self.step_until(began_ms + self.plan.time.run.0, |stage| stage.is_round_over)?;
-        self.step_until(u64::MAX, |stage| stage.party.is_drill_over())?;
+        self.step_until(NEVER_MS, |stage| stage.party.is_drill_over())?;
         // The load continues until recipes, delayed faults and an operator's elections are
         // complete.
         self.step_until(self.now_ms() + self.plan.overtime_ms(), |stage| {
@@ -312,20 +335,20 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.end_early(why);
         }
         self.party.reach(milestone);
-        self.step_until(u64::MAX, |stage| stage.party.have_all_reached(milestone))?;
+        self.step_until(NEVER_MS, |stage| stage.party.have_all_reached(milestone))?;
         if self.interrupted.is_none() {
-            self.interrupted = self.party.ended();
+            self.interrupted = self.party.why_ended();
         }
         Ok(())
     }
 
     fn is_interrupted(&self) -> bool {
-        let must_end = self.cluster.must_end().or(self.party.ended()).is_some();
+        let must_end = self.cluster.must_end().or(self.party.why_ended()).is_some();
         self.interrupted.is_some() || self.control.interrupt.is_set() || must_end
     }
 
     /// The variants whose drivers, if they have any, have not failed.
-    fn working(&self) -> impl Iterator<Item = &ActiveVariant> {
+    fn working_variants(&self) -> impl Iterator<Item = &ActiveVariant> {
         self.variants.iter().filter(|variant| !variant.has_failed_driver())
     }
 
@@ -344,7 +367,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
                 self.end_early(why);
                 return Ok(());
             }
-            if let Some(why) = self.party.ended() {
+            if let Some(why) = self.party.why_ended() {
                 self.interrupted = Some(why);
                 return Ok(());
             }
@@ -381,7 +404,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.interrupted = Some(why);
     }
 
-    /// Only a second interruption ends the healing early.
+    /// Steps until all faults are healed, or until `end_ms`. Only a second signal ends it early.
     fn step_until_healed(&mut self, end_ms: u64) -> Result<()> {
         while self.now_ms() < end_ms
             && (self.stepper.nemesis.awaits_recovery(self.now_ms())
@@ -396,11 +419,11 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     /// Passes all new observations to the nemesis and executes its actions once.
     fn step(&mut self, end_ms: u64) -> Result<()> {
         let now_ms = self.now_ms();
-        let tick_ms = self.stepper.nemesis.next_tick_ms(now_ms).unwrap_or(u64::MAX);
+        let tick_ms = self.stepper.nemesis.next_tick_ms(now_ms).unwrap_or(NEVER_MS);
         let wait_ms = tick_ms.min(end_ms).min(now_ms + STEP_MS).saturating_sub(now_ms).max(1);
         let timeout = Duration::from_millis(if self.stepper.has_actions() { 0 } else { wait_ms });
         let observations = self.cluster_log.receive(timeout)?;
-        // Any event may let the nemesis begin a fault.
+        // The gate comes first, because any event may let the nemesis begin a fault.
         self.update_gate()?;
         for observation in observations {
             self.per_variant.iter_mut().for_each(|variant| variant.operator.observe(&observation));
@@ -415,7 +438,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.execute_actions()?;
         self.act_as_operator()?;
         for (node, status) in self.cluster.take_exited() {
-            self.node_exited(node, status)?;
+            self.record_exit(node, status)?;
         }
         if let Some(error) = self.variants.iter().find_map(|variant| variant.recorder.error()) {
             bail!(
@@ -425,10 +448,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
                 self.variants[0].directory.path().display()
             );
         }
-        if self.interrupted.is_none() && self.working().next().is_none() {
+        if self.interrupted.is_none() && self.working_variants().next().is_none() {
             self.end_early("a driver has failed".into());
         }
-        self.publish();
+        self.publish_watch();
         let counters = Vec::from_iter(self.variants.iter().map(ActiveVariant::counters));
         let now_ms = self.now_ms();
         let status = self.variants[0].workload.status();
@@ -437,18 +460,19 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     }
 
     /// Records the exit of a node, with a warning if no fault explains it.
-    fn node_exited(&mut self, node: String, status: String) -> Result<()> {
+    fn record_exit(&mut self, node: String, status: String) -> Result<()> {
         let at_ms = self.now_ms();
         let is_explained = self.stepper.nemesis.stopped_nodes().contains(&node)
             || self.stepper.injector.restart_after_late_exit(&node, self.cluster);
         if !is_explained {
             self.is_round_over = self.exploration.is_some();
-            self.node_failed(&node, unexplained_exit(&node, &format!("at {at_ms} ms"), &status));
+            let because = unexplained_exit(&node, &format!("at {at_ms} ms"), &status);
+            self.record_failed_node(&node, because);
         }
         self.cluster_log.record(&Observation::Node { at_ms, node, pid: 0, state: status })
     }
 
-    fn node_failed(&mut self, node: &str, because: String) {
+    fn record_failed_node(&mut self, node: &str, because: String) {
         self.control.progress.event(&because);
         self.per_variant.iter_mut().for_each(|variant| variant.warnings.push(because.clone()));
         self.failed_nodes.entry(node.to_string()).or_insert(because);
@@ -472,18 +496,19 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             // Records that were acknowledged during the action do not count as acknowledged after
             // it.
             self.notify_acknowledged();
-            // Before the end of this fault lets the next one begin.
+            // The result may end this fault, and so let the next one begin.
             self.update_nemesis();
             self.stepper.notify(result);
         }
         self.record_faults()
     }
 
-    /// A recipe that waits for acknowledgements waits for those of every variant.
+    /// Tells the nemesis the acknowledged sends of each partition, by the variant with the fewest:
+    /// a recipe that waits for acknowledgements waits for those of every variant.
     fn notify_acknowledged(&mut self) {
-        let totals = self.working().map(|variant| variant.counters().acknowledged());
+        let totals = self.working_variants().map(|variant| variant.counters().acknowledged());
         let least = totals.reduce(|least, other| {
-            least.into_iter().zip(other).map(|(count, other)| count.min(other)).collect()
+            least.into_iter().zip(other).map(|(left, right)| left.min(right)).collect()
         });
         self.stepper.notify(plan::Event::Acked { counts: least.unwrap_or_default() });
     }
@@ -500,7 +525,8 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             }
             for (topic, partitions) in due {
                 let mut admin = Admin::new(&variant.bootstrap, Duration::from_secs(1));
-                if let Err(error) = admin.elect_leaders(&topic, &partitions, true) {
+                let is_unclean = true;
+                if let Err(error) = admin.elect_leaders(&topic, &partitions, is_unclean) {
                     self.control
                         .progress
                         .event(&format!("  cannot elect leaders for {topic} yet: {error}"));

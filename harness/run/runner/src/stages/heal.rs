@@ -21,8 +21,9 @@ use targets::connection;
 
 /// The recovery of one variant.
 pub struct Healed {
-    /// From the start of the load until now.
+    /// What the observer has seen since the start of the load.
     pub observations: Vec<Observation>,
+    /// The nodes that have not returned.
     pub absent: Vec<UnrecoveredNode>,
     /// Why it is not known whether all nodes have returned, such as a quorum without a leader.
     pub nodes_unknown: Option<String>,
@@ -62,8 +63,8 @@ pub fn wait_for_recovery(
     if settled.iter().any(|settled| settled.incomplete_logs.is_some()) {
         let limit = first.context.settings.settle_max;
         let (topic, seen) = (first.topic(), &observations[0]);
-        let waits_for = &mut |node: &str| progress.tick(&format!("waiting for {node}"));
-        match unrecovered_nodes::find(testbed, topic, faults, seen, limit, &is_urgent, waits_for) {
+        let on_wait = &mut |node: &str| progress.tick(&format!("waiting for {node}"));
+        match unrecovered_nodes::find(testbed, topic, faults, seen, limit, &is_urgent, on_wait) {
             Ok(nodes) => absent = nodes,
             Err(error) => nodes_unknown = Some(format!("{error:#}")),
         }
@@ -96,16 +97,17 @@ pub fn check_nodes_again(
     let Control { progress, interrupt, .. } = control;
     let (topic, limit) = (variant.topic(), variant.context.settings.settle_max);
     let is_urgent = || interrupt.is_urgent();
+    // The nodes that did not serve at first.
     let mut late = BTreeSet::new();
-    let waits_for = &mut |node: &str| {
+    let on_wait = &mut |node: &str| {
         progress.tick(&format!("waiting for {node}"));
         late.insert(node.to_string());
     };
-    let found = unrecovered_nodes::find(testbed, topic, faults, &[], limit, &is_urgent, waits_for);
+    let found = unrecovered_nodes::find(testbed, topic, faults, &[], limit, &is_urgent, on_wait);
     let unknown = match found {
-        Ok(absent) => absent.first().map(|absent| {
-            format!("{} failed during the final reads: {}", absent.node, absent.state)
-        }),
+        Ok(absent) => absent
+            .first()
+            .map(|first| format!("{} failed during the final reads: {}", first.node, first.state)),
         Err(error) => Some(format!("after the final reads, {error:#}")),
     };
     let warning = |node: &String| {
@@ -114,10 +116,10 @@ pub fn check_nodes_again(
              had stopped it; see its log"
         )
     };
-    for healed in healed {
-        healed.nodes_unknown.clone_from(&unknown);
+    for recovery in healed {
+        recovery.nodes_unknown.clone_from(&unknown);
         if unknown.is_none() {
-            healed.warnings.extend(late.iter().map(warning));
+            recovery.warnings.extend(late.iter().map(warning));
         }
     }
 }

@@ -99,7 +99,8 @@ impl RecordedVariant {
     }
 }
 
-/// The nodes still have their data. `limit`: for fetching the replicas of an external cluster.
+/// Judges each variant and explains its losses. The nodes have stopped, but still have their data.
+/// `limit` is the time for fetching the replicas of an external cluster.
 pub fn judge(
     variants: Vec<RecordedVariant>,
     stopped: &Testbed,

@@ -24,7 +24,8 @@ use targets::external::{defaults, group_of, rights, volume};
 use targets::startup::{self, StartedCluster};
 use targets::{LogAdminClient, connection};
 
-/// The error of an interrupted start is a [`Refused`]: it says nothing about the cluster.
+/// Starts the cluster and the clients of each variant. After a signal, any error becomes a
+/// [`Refused`], because it says nothing about the cluster.
 pub fn start(
     variants: Vec<Variant>,
     testbed: &mut Testbed,
@@ -73,9 +74,9 @@ fn start_all(
                 proxies: testbed.cluster.require_proxies()?,
                 clock: control.clock,
             };
-            let started = program::start(setup, &mut control.progress, &interrupted)?;
-            instances = Some(started.instances());
-            variant.workload = started.beside(variant.workload);
+            let running = program::start(setup, &mut control.progress, &interrupted)?;
+            instances = Some(running.instances());
+            variant.workload = running.beside(variant.workload);
         }
         loads.push(start_clients(variant, started.topics, testbed.cluster.bootstrap(), control)?);
     }
@@ -132,7 +133,7 @@ fn start_clients(
     if tests_tiering {
         recorder.note(Event::TieringTested);
     }
-    // Only the history has the settings that a driver reports.
+    // A driver reports the settings of its consumers itself, and only in the history.
     if driver.is_none() {
         record.consumers = vec![settings.live_reader("reader")];
     }

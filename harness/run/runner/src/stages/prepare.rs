@@ -37,6 +37,7 @@ pub struct Control<'a> {
 impl<'a> Control<'a> {
     fn new(mode: Mode, request: &Request<'a>, clock: Clock) -> Control<'a> {
         let time = request.plan.time;
+        // A rough estimate of the run's length, only for the progress bar.
         let mirror_ms = if request.plan.mirror.is_some() { 40_000 } else { 0 };
         let program_ms =
             if request.plan.program.is_some() { plan::Program::EXPECTED_MS } else { 0 };
@@ -47,13 +48,15 @@ impl<'a> Control<'a> {
     }
 
     pub fn for_site(&self, site: Site) -> Control<'a> {
-        // The faults on cluster B are drawn before a round begins.
+        // The explorer steers only cluster A: the faults on B are drawn before a round begins.
         let round = self.round.filter(|_| site == Site::A);
-        Control { progress: self.progress.for_part(site.as_str(), false), round, ..*self }
+        let shows_state = false;
+        Control { progress: self.progress.for_part(site.as_str(), shows_state), round, ..*self }
     }
 
     pub fn for_mirror(&self) -> Control<'a> {
-        Control { progress: self.progress.for_part(ClusterName::Mirror.as_str(), true), ..*self }
+        let (label, shows_state) = (ClusterName::Mirror.as_str(), true);
+        Control { progress: self.progress.for_part(label, shows_state), ..*self }
     }
 }
 
@@ -71,7 +74,7 @@ pub fn prepare<'a>(
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
     let plans = with_own_topics(request, paired, started_wall_ms);
     let variants =
-        plans.iter().map(|(id, plan)| variant(request, *id, plan, None, started_wall_ms));
+        plans.iter().map(|(id, plan)| create_variant(request, *id, plan, None, started_wall_ms));
     let mut variants: Vec<Variant> = variants.collect::<Result<_>>()?;
     let first = &variants[0].directory;
     let testbed = Testbed::create(found, request, &plans, first.clone(), started_wall_ms)?;
@@ -85,7 +88,7 @@ pub fn on_testbed<'a>(testbed: &Testbed, request: &Request<'a>) -> Result<(Varia
     running_time::start().context("the operating system refused a thread")?;
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
     let run_id = run_id(request.seed, started_wall_ms);
-    let mut variant = variant(request, run_id, request.plan, None, started_wall_ms)?;
+    let mut variant = create_variant(request, run_id, request.plan, None, started_wall_ms)?;
     record_target(&mut variant, testbed)?;
     Ok((variant, Control::new(Mode::Run, request, clock)))
 }
@@ -105,7 +108,7 @@ pub fn two_sites<'a>(
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
     targets::mirror::check_properties(request.plan)?;
     targets::mirror::check_software(request.plan)?;
-    let site = |found, plan: &Plan, cluster: ClusterName, directory_a| {
+    let prepare_site = |found, plan: &Plan, cluster: ClusterName, directory_a| {
         let seed = cluster.seed(request.seed);
         let run_id = run_id(seed, started_wall_ms);
         let mut plan = plan.clone();
@@ -113,7 +116,7 @@ pub fn two_sites<'a>(
         if request.plan.has_external_site() {
             name_topic_after_run(&mut plan, run_id);
         }
-        let mut variant = variant(request, run_id, &plan, directory_a, started_wall_ms)?;
+        let mut variant = create_variant(request, run_id, &plan, directory_a, started_wall_ms)?;
         let site_request =
             &mut Request { plan: &plan, seed, again: String::new(), namespaces: None, ..*request };
         let (plans, directory) = ([(run_id, plan.clone())], variant.directory.clone());
@@ -121,9 +124,9 @@ pub fn two_sites<'a>(
         record_target(&mut variant, &testbed)?;
         anyhow::Ok((testbed, variant))
     };
-    let (testbed_a, variant_a) = site(found_a, request.plan, ClusterName::A, None)?;
+    let (testbed_a, variant_a) = prepare_site(found_a, request.plan, ClusterName::A, None)?;
     let directory_a = Some(&variant_a.directory);
-    let (testbed_b, variant_b) = site(found_b, &mirror.b, ClusterName::B, directory_a)?;
+    let (testbed_b, variant_b) = prepare_site(found_b, &mirror.b, ClusterName::B, directory_a)?;
     Ok(([testbed_a, testbed_b], [variant_a, variant_b], Control::new(mode, request, clock)))
 }
 
@@ -154,7 +157,7 @@ pub fn with_own_topics(
 ) -> Vec<(u64, Plan)> {
     assert!(paired.iter().all(|other| request.plan.can_pair_with(other)));
     let first_id = run_id(request.seed, started_wall_ms);
-    let own = |(number, plan): (u64, &Plan)| {
+    let with_own_topic = |(number, plan): (u64, &Plan)| {
         let (run_id, mut plan) = (first_id.wrapping_add(number), plan.clone());
         if plan.target.kind == TargetKind::External {
             name_topic_after_run(&mut plan, run_id);
@@ -163,11 +166,12 @@ pub fn with_own_topics(
         }
         (run_id, plan)
     };
-    (0..).zip([request.plan].into_iter().chain(paired)).map(own).collect()
+    (0..).zip([request.plan].into_iter().chain(paired)).map(with_own_topic).collect()
 }
 
-/// `directory_a`: the directory of cluster A, if the plan is that of B.
-fn variant(
+/// Creates the run directory with its first files, builds the workload, and starts the driver.
+/// `directory_a` is the directory of cluster A, if the plan is that of B.
+fn create_variant(
     request: &Request<'_>,
     run_id: u64,
     plan: &Plan,
@@ -204,7 +208,9 @@ fn variant(
     record.versions.extend(workload.build(&settings, directory.path())?);
     record.checks = workload.checks().to_vec();
     let driver = Driver::start(plan, run_id, &mut settings, directory.path(), request.store)?;
-    driver.iter().for_each(|driver| driver.describe(&mut record));
+    if let Some(driver) = &driver {
+        driver.add_to_record(&mut record);
+    }
     Ok(Variant { plan: plan.clone(), driver, directory, record, workload, settings })
 }
 
@@ -261,13 +267,15 @@ pub fn settings(plan: &Plan) -> Settings {
     }
 }
 
-fn repeat_steps(round: &RunDir, seed: u64) -> String {
+/// The command that repeats the steps that the explorer took in a round.
+fn repeat_command(round: &RunDir, seed: u64) -> String {
     let steps = plan::shell::quoted(&round.file(explorer::STEPS_FILE).to_string_lossy());
     format!("highwater run {steps} --seed {seed}")
 }
 
-/// `None`: `plan.resolved.toml` does not repeat the run. It lacks the faults of a round, and the
-/// properties of an application's consumer or of its own library.
+/// The command that compares settings under the faults of this run. `None`: `plan.resolved.toml`
+/// cannot repeat the run, because it lacks the faults of a round and the properties of an
+/// application's consumer or own library; or the plan has no faults, or has a mirror or a program.
 fn compare_command(request: &Request<'_>, plan: &Plan, run: &RunDir) -> Option<String> {
     let sources = &plan.application.sources;
     let lacks_properties = sources.consumer_config.is_some()
@@ -311,7 +319,7 @@ fn first_record(
             plan.time.deadline.0
         ),
         again: match request.explore {
-            Some(_) => repeat_steps(run, request.seed),
+            Some(_) => repeat_command(run, request.seed),
             None => request.again.clone(),
         },
         compare: compare_command(request, plan, run),
@@ -327,7 +335,8 @@ fn first_record(
     }
 }
 
-/// No request shows where a cluster stores a record before it acknowledges it.
+/// Where the cluster stores a record before it acknowledges it. No request shows that, so it is a
+/// premise of the verdict.
 fn durability_premise(plan: &Plan) -> Premise {
     let basis = match (plan.target.kind, plan.target.durability) {
         (TargetKind::External, Some(_)) => Basis::Stated,

@@ -29,6 +29,7 @@ pub struct Reads {
     logs: Vec<FinalLog>,
     /// The greatest age that a record can have when the replicas are compared.
     age_ms_max: i64,
+    /// The size of the largest value that the load sends.
     value_bytes_max: u64,
     /// The longest time for which a broker delayed a live consumer because of a quota.
     pub throttled_ms: u64,
@@ -42,11 +43,12 @@ impl Reads {
     /// have trimmed a replica: it has the size of each log, and every change of the settings.
     pub fn final_logs(&self, checker: &Checker) -> Vec<FinalLog> {
         let (age_ms, value_bytes) = (self.age_ms_max, Some(self.value_bytes_max));
-        let mut logs = self.logs.clone();
-        for ended in &mut logs {
-            let may_expire = checker.may_expire_on_a_replica(ended.log, 0, age_ms, value_bytes);
-            if may_expire && ended.cleanup == Cleanup::Nothing {
-                ended.cleanup = Cleanup::Trimmed;
+        let (mut logs, from_ms) = (self.logs.clone(), 0);
+        for final_log in &mut logs {
+            let may_expire =
+                checker.may_expire_on_a_replica(final_log.log, from_ms, age_ms, value_bytes);
+            if may_expire && final_log.cleanup == Cleanup::Nothing {
+                final_log.cleanup = Cleanup::Trimmed;
             }
         }
         logs
@@ -132,6 +134,8 @@ fn finish_consumers(
     Ok(CatchUp { vanished, failure: caught_up.err().map(|error| format!("{error:#}")) })
 }
 
+/// Determines the bounds of every log, and has the workload read up to them. Returns the logs whose
+/// end is known, with their `nodes` still empty.
 fn read_logs(
     admin: &mut Admin,
     variant: &ActiveVariant,
@@ -140,10 +144,11 @@ fn read_logs(
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<FinalLog>> {
     let (context, limit) = (&variant.context, variant.context.settings.settle_max);
-    let (mut ended, mut bounds) = (Vec::new(), Vec::new());
+    let (mut final_logs, mut bounds) = (Vec::new(), Vec::new());
     vanished.iter().for_each(|log| context.history.note(Event::LogVanished { log: *log }));
     for (topic_ref, topic) in context.current_topics() {
         let mut known = BTreeMap::new();
+        // The partitions that have vanished are always the last ones of their topic.
         let first_vanished = vanished.iter().find(|log| log.topic == topic_ref);
         let partitions = first_vanished.map_or(context.topic.partitions(), |log| log.partition);
         if partitions == 0 {
@@ -158,7 +163,7 @@ fn read_logs(
             record_bounds(context, log, found);
             let end = found.end;
             let cleanup = cleanup(topic, found.start > 0 || faults_may_trim);
-            ended.push(FinalLog {
+            final_logs.push(FinalLog {
                 log,
                 topic: topic.name.clone(),
                 end,
@@ -170,7 +175,7 @@ fn read_logs(
     }
     variant.workload.final_reads(context, &bounds)?;
     bounds.iter().for_each(|topic| record_removals(admin, context, topic));
-    Ok(ended)
+    Ok(final_logs)
 }
 
 /// The topics whose ISRs determine the replicas to compare. After a recovery, a single response
@@ -182,15 +187,16 @@ fn final_isrs(
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<Topic>, String> {
-    let full = || topics::select_in_sync(describe()?, names, 1);
-    if has_recovered && let Ok(full) = wait_for("every ISR is full", limit, interrupted, full) {
+    let partitions_min = 1;
+    let in_sync = || topics::select_in_sync(describe()?, names, partitions_min);
+    if has_recovered && let Ok(full) = wait_for("every ISR is full", limit, interrupted, in_sync) {
         return Ok(full);
     }
     wait_for("the ISRs are known", limit, interrupted, describe)
         .map_err(|error| format!("{error:#}"))
 }
 
-/// A replica outside of the ISR is not compared.
+/// Names the first ISR that is not full. The replicas outside of it are not compared.
 fn shrunken_isr(topics: &[Topic]) -> Option<String> {
     topics.iter().find_map(|topic| {
         let shrunken = topic
@@ -202,7 +208,8 @@ fn shrunken_isr(topics: &[Topic]) -> Option<String> {
     })
 }
 
-/// The age of the oldest topic after the final reads and the comparison, which both follow.
+/// The age that the oldest topic can have after the final reads and the comparison of replicas,
+/// each of which may take `read_max`.
 fn age_ms_max(context: &Context) -> i64 {
     let ages_ms = context.topics.iter().map(|topic| wall_ms() - topic.created_wall_ms);
     let following_ms = (context.settings.read_max.as_millis() as u64).saturating_mul(2);
@@ -230,11 +237,12 @@ fn record_bounds(context: &Context, log: LogRef, bounds: LogBounds) {
 /// Records the starts and leader epochs of logs again if they have moved: retention may have
 /// removed records before any reader received them.
 fn record_removals(admin: &mut Admin, context: &Context, known: &TopicBounds<'_>) {
-    let mut now = BTreeMap::new();
+    let mut current = BTreeMap::new();
     // A log whose start is not known keeps the previous one.
-    let _ = log_bounds::determine(admin, &known.topic.name, context.topic.partitions(), &mut now);
+    let _ =
+        log_bounds::determine(admin, &known.topic.name, context.topic.partitions(), &mut current);
     for (&partition, before) in &known.logs {
-        let Some(now) = now.get(&partition) else { continue };
+        let Some(now) = current.get(&partition) else { continue };
         if now.start > before.start || now.leader_epoch != before.leader_epoch {
             let log = LogRef { topic: known.topic_ref, partition };
             record_bounds(context, log, LogBounds { end: before.end, ..*now });

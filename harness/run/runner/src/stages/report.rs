@@ -13,8 +13,8 @@ use store::run_record::{RunRecord, State};
 /// Maximum number of findings of a check that are written to files of their own.
 const ANOMALY_FILES_MAX: usize = 20;
 
-/// Files that a run may lack. The other ones exist when the report is read, but some of them are
-/// written after the list of files.
+/// The files that are listed only if they exist. The others are always listed, because some of
+/// them are written only after the list is made.
 const OPTIONAL: [&str; 5] =
     [explorer::STEPS_FILE, "history.hwh", "metrics.jsonl", "replicas.json", lost_records::FILE];
 
@@ -28,10 +28,10 @@ pub fn report(
     let mut finished = Vec::new();
     for Judged { run, record, mut facts, explored } in variants {
         write_reports(&run, &mut facts)?;
-        let exit = match Exit::for_verdict(facts.verdict.verdict) {
-            exit if exit == Exit::Broken || record.interrupted.is_none() => exit,
-            _ => interrupt.exit(),
-        };
+        let mut exit = Exit::for_verdict(facts.verdict.verdict);
+        if record.interrupted.is_some() && exit != Exit::Broken {
+            exit = interrupt.exit();
+        }
         let (left_behind, stop) = (left_behind.to_vec(), stop.clone());
         finished.push(Finished { facts, run, record, exit, left_behind, stop, explored });
     }
@@ -63,7 +63,8 @@ fn conclude(gates: &[Gate], all: &mut [Judged], left_behind: &[String]) -> Optio
     left_behind.first().cloned().map(Stop::LeftBehind)
 }
 
-/// Writes `verdict.json` first, so that an error in a report does not lose the verdict.
+/// Writes the verdict and all reports. The verdict comes first, so that an error in a report does
+/// not lose it.
 ///
 /// # Errors
 /// A file cannot be written in the run directory.
@@ -86,6 +87,7 @@ pub fn write_reports(run: &RunDir, facts: &mut Facts) -> Result<()> {
     Ok(())
 }
 
+/// The files that the report lists, each with its description.
 fn files(run: &RunDir, facts: &Facts) -> Vec<(String, String)> {
     let known = [
         ("verdict.json", "checks, promises, counts, faults"),

@@ -26,7 +26,7 @@ impl Exporter {
         std::thread::Builder::new().name("exporter".into()).spawn(move || {
             for stream in listener.incoming().flatten() {
                 let body = text.lock().unwrap_or_else(PoisonError::into_inner).clone();
-                // Prometheus reports a scrape that failed.
+                // The error is ignored: Prometheus itself reports a scrape that failed.
                 let _ = respond(&stream, &body);
             }
         })?;
@@ -40,6 +40,7 @@ impl Exporter {
 
 fn respond(mut stream: &TcpStream, body: &str) -> io::Result<()> {
     stream.set_read_timeout(Some(TIMEOUT))?;
+    // Reads and ignores the head of the request, which ends with an empty line.
     for line in BufReader::new(stream.take(REQUEST_BYTES_MAX)).lines() {
         if line?.is_empty() {
             break;

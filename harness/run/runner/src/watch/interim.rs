@@ -11,7 +11,7 @@ const INTERVAL_MIN: Duration = Duration::from_secs(15);
 /// Each report reads the whole history, so the pause is this multiple of the time that it took.
 const PAUSE_FACTOR: u32 = 50;
 
-/// Its thread ends when this is dropped.
+/// The thread that rewrites the report, and the channel for its news. Dropping it ends the thread.
 pub(crate) struct InterimReport(Option<(Sender<String>, JoinHandle<()>)>);
 
 impl InterimReport {
@@ -25,9 +25,11 @@ impl InterimReport {
                     console::note!("cannot update the report: {error:#}; the watch continues");
                 }
                 match lines.recv_timeout(INTERVAL_MIN.max(PAUSE_FACTOR * began.elapsed())) {
+                    Ok(sentence) => news.push(sentence),
+                    Err(RecvTimeoutError::Timeout) => {}
                     Err(RecvTimeoutError::Disconnected) => return,
-                    first => news.extend(first.into_iter().chain(lines.try_iter())),
                 }
+                news.extend(lines.try_iter());
             }
         });
         InterimReport(Some((sender, thread)))
@@ -42,7 +44,7 @@ impl InterimReport {
 }
 
 impl Drop for InterimReport {
-    /// It must not replace the final report.
+    /// Waits for the thread, so that it cannot overwrite the final report.
     fn drop(&mut self) {
         if let Some((sender, thread)) = self.0.take() {
             drop(sender);

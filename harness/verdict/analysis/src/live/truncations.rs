@@ -14,8 +14,9 @@ pub struct Truncation {
 /// What was known of a partition at some time.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Position {
-    /// After the highest acknowledged offset.
+    /// The offset after the highest acknowledged one.
     end: i64,
+    /// How many truncations were noticed.
     truncations: u32,
 }
 
@@ -27,8 +28,10 @@ impl Positions {
         self.0.get(&partition).copied().unwrap_or_default()
     }
 
-    /// Acknowledgements may arrive in any order, so only those before the send count.
-    pub fn acknowledged(
+    /// Records an acknowledgement, and returns the truncation that it shows. `at_send` is the
+    /// partition's position when the send began: acknowledgements may arrive in any order, so only
+    /// those before the send count.
+    pub fn acknowledge(
         &mut self,
         partition: u32,
         offset: i64,
@@ -36,7 +39,7 @@ impl Positions {
     ) -> Option<Truncation> {
         let now = self.0.entry(partition).or_default();
         let (end, next) = (now.end, offset.saturating_add(1));
-        // It may be an acknowledgement of the former leader.
+        // The send began before the last truncation, so the former leader may have acknowledged it.
         if at_send.truncations != now.truncations {
             return None;
         }
@@ -57,9 +60,9 @@ mod tests {
     fn an_offset_that_is_assigned_again_is_reported_once() {
         let mut log = Positions::default();
         let first = log.get(0);
-        assert_eq!([9, 8].map(|offset| log.acknowledged(0, offset, first)), [None, None]);
+        assert_eq!([9, 8].map(|offset| log.acknowledge(0, offset, first)), [None, None]);
         let (later, lost) = (log.get(0), Truncation { partition: 0, offsets: 4..=9 });
-        assert_eq!([4, 5].map(|offset| log.acknowledged(0, offset, later)), [Some(lost), None]);
-        assert_eq!(log.acknowledged(0, 6, log.get(0)), None);
+        assert_eq!([4, 5].map(|offset| log.acknowledge(0, offset, later)), [Some(lost), None]);
+        assert_eq!(log.acknowledge(0, 6, log.get(0)), None);
     }
 }

@@ -56,7 +56,7 @@ fn with_files(files: &[(&str, &[u8])], test: impl FnOnce(&mut NodeFiles<'_>, &[L
 }
 
 fn epochs(files: &mut NodeFiles<'_>, logs: &[LossyLog<'_>]) -> Vec<(u64, i32)> {
-    let changes = files.metadata(logs).take(TOPIC_ID, 0);
+    let changes = files.read_metadata(logs).take(TOPIC_ID, 0);
     changes.iter().map(|change| (change.at_ms, change.leader_epoch)).collect()
 }
 
@@ -120,13 +120,14 @@ fn replicas_are_read_up_to_a_damaged_batch() {
         ),
     ];
     with_files(&files, |files, logs| {
-        let replicas = files.replicas("orders-0", None, &Aborts::new(0, &[]));
+        let replicas = files.read_replicas("orders-0", None, &Aborts::new(0, &[]));
         let known = |log: &ReplicaLog| (log.node.clone(), log.end(), log.epochs().len());
         let known: Vec<_> = replicas.iter().map(known).collect();
         assert_eq!(known, [("n1".to_string(), 3, 3), ("n2".to_string(), 2, 1)]);
-        assert!(files.replicas("payments-0", None, &Aborts::new(0, &[])).is_empty());
+        assert!(files.read_replicas("payments-0", None, &Aborts::new(0, &[])).is_empty());
 
-        let events = files.node_events(logs).remove("orders-0").expect("the log was asked for");
+        let events =
+            files.read_node_events(logs).remove("orders-0").expect("the log was asked for");
         let kind = NodeEventKind::Truncated { from_offset: Some(9), to_offset: 3 };
         assert_eq!(events, [NodeEvent { at_ms: 1_000, node: "n1".into(), kind }]);
         let unreadable = files.unreadable.join("\n");

@@ -25,7 +25,7 @@ pub(super) struct Assignments {
     owners: BTreeMap<LogRef, Owner>,
     /// In the order of time.
     pub all: Vec<Assignment>,
-    /// Of the first group member, or else of the first reader.
+    /// The settings of the first group member, or else of the first reader.
     pub consumer: Option<ConsumerSettings>,
 }
 
@@ -54,7 +54,7 @@ impl Assignments {
 
     fn assign(&mut self, log: LogRef, member: Session, now_ms: u64) {
         let revoked_ms = match self.owners.insert(log, Owner::Member(member)) {
-            // The event has the whole assignment.
+            // The event lists the whole assignment, also the partitions that the member keeps.
             Some(Owner::Member(before)) if before == member => return,
             Some(Owner::Revoked { at_ms }) => Some(at_ms),
             Some(Owner::Member(_)) | None => None,
@@ -62,7 +62,8 @@ impl Assignments {
         self.all.push(Assignment { log, revoked_ms, assigned_ms: now_ms });
     }
 
-    /// A stalled member gives up its partitions when others have them already.
+    /// Ignores a member that is no longer the owner: a stalled one gives up its partitions when
+    /// others have them already.
     fn revoke(&mut self, log: LogRef, member: Session, now_ms: u64) {
         if self.owners.get(&log) == Some(&Owner::Member(member)) {
             self.owners.insert(log, Owner::Revoked { at_ms: now_ms });

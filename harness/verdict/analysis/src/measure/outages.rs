@@ -19,7 +19,7 @@ impl Measure {
     pub(super) fn add_outages(
         &self,
         availability: &mut Availability,
-        unread: Option<&[Gap]>,
+        read_gaps: Option<&[Gap]>,
         end_ns: u64,
         faults: &[FaultRecord],
         observations: &[Observation],
@@ -34,33 +34,33 @@ impl Measure {
         };
         let described = |request| request_outages(request, observations, &load_ms, faults);
         availability.writes = Some(partition_outages(&self.gaps));
-        availability.reads = unread.map(partition_outages);
+        availability.reads = read_gaps.map(partition_outages);
         availability.metadata = described(DescribeRequest::Topics);
         availability.controller = described(DescribeRequest::Quorum);
     }
 }
 
-/// `outages`: partition, begin and end of each. `load_ms`: from the start of the baseline to the
-/// end of the load.
+/// Summarises outages, each given as its partition, begin and end. `load_ms`: from the start of the
+/// baseline to the end of the load.
 fn summary(
     outages: impl IntoIterator<Item = (Option<String>, u64, u64)>,
     load_ms: &Range<u64>,
     faults: &[FaultRecord],
 ) -> Outages {
     let mut times = Vec::new();
-    let mut longest: BTreeMap<Option<String>, (u64, u64)> = BTreeMap::new();
+    let mut longest: BTreeMap<Option<String>, Range<u64>> = BTreeMap::new();
     for (partition, from_ms, to_ms) in outages {
         times.push((from_ms.max(load_ms.start), to_ms.min(load_ms.end)));
-        let known = longest.entry(partition).or_insert((from_ms, to_ms));
-        if to_ms - from_ms > known.1 - known.0 {
-            *known = (from_ms, to_ms);
+        let known = longest.entry(partition).or_insert(from_ms..to_ms);
+        if to_ms - from_ms > known.end - known.start {
+            *known = from_ms..to_ms;
         }
     }
     times.sort_unstable();
     let length_ms = load_ms.end.saturating_sub(load_ms.start).max(1);
     let mut longest: Vec<Outage> = longest
         .into_iter()
-        .map(|(partition, (from_ms, to_ms))| {
+        .map(|(partition, Range { start: from_ms, end: to_ms })| {
             let faults = overlapping(faults, from_ms, to_ms);
             Outage { partition, from_ms, to_ms, faults }
         })

@@ -30,8 +30,9 @@ struct ReadProgress {
 }
 
 impl ReadProgress {
-    fn gap(&self, log: LogRef, from_ns: u64, now_ns: u64) -> Option<Gap> {
-        let from_ns = self.waiting_since_ns?.max(self.last_read_ns).max(from_ns);
+    /// The outage that ends at `now_ns`, if the readers have waited long enough for one.
+    fn gap(&self, log: LogRef, earliest_ns: u64, now_ns: u64) -> Option<Gap> {
+        let from_ns = self.waiting_since_ns?.max(self.last_read_ns).max(earliest_ns);
         let gap = Gap::ended(log, from_ns / 1_000_000, now_ns / 1_000_000);
         (gap.to_ms.saturating_sub(gap.from_ms) >= OUTAGE_MS_MIN).then_some(gap)
     }
@@ -46,7 +47,7 @@ impl Reads {
 
     /// The harness did not run just before `now_ns`, and its readers reconnect until `from_ns`.
     pub fn paused(&mut self, now_ns: u64, from_ns: u64) {
-        self.close(now_ns, |_| true);
+        self.close_gaps(now_ns, |_| true);
         self.from_ns = from_ns;
     }
 
@@ -61,7 +62,7 @@ impl Reads {
     pub fn transaction_ending(&mut self, session: Session, commit: bool, now_ns: u64) {
         let written = self.transactions.remove(&session).unwrap_or_default();
         if commit {
-            written.into_iter().for_each(|log| self.wait(log, now_ns));
+            written.into_iter().for_each(|log| self.start_waiting(log, now_ns));
         }
     }
 
@@ -71,11 +72,11 @@ impl Reads {
             Some(written) => {
                 written.insert(log);
             }
-            None => self.wait(log, intended_ns),
+            None => self.start_waiting(log, intended_ns),
         }
     }
 
-    fn wait(&mut self, log: LogRef, since_ns: u64) {
+    fn start_waiting(&mut self, log: LogRef, since_ns: u64) {
         self.logs.entry(log).or_default().waiting_since_ns.get_or_insert(since_ns);
     }
 
@@ -88,11 +89,12 @@ impl Reads {
 
     /// Nothing can be read from a deleted topic.
     pub fn topic_deleted(&mut self, topic: TopicRef, now_ns: u64) {
-        self.close(now_ns, |log| log.topic == topic);
+        self.close_gaps(now_ns, |log| log.topic == topic);
         self.logs.retain(|log, _| log.topic != topic);
     }
 
-    fn close(&mut self, now_ns: u64, is_selected: impl Fn(&LogRef) -> bool) {
+    /// Records the outages of the selected logs that no read has ended until now.
+    fn close_gaps(&mut self, now_ns: u64, is_selected: impl Fn(&LogRef) -> bool) {
         let open = self.logs.iter().filter(|(log, _)| is_selected(log));
         let gaps = open.filter_map(|(log, progress)| progress.gap(*log, self.from_ns, now_ns));
         self.gaps.extend(gaps.map(|gap| Gap { is_open: true, ..gap }));
@@ -100,7 +102,7 @@ impl Reads {
 
     /// The outages until the end of the load, in no order. `None`: no reader ran.
     pub fn finish(mut self, end_ns: u64) -> Option<Vec<Gap>> {
-        self.close(end_ns, |_| true);
+        self.close_gaps(end_ns, |_| true);
         self.has_reader.then_some(self.gaps)
     }
 }

@@ -6,8 +6,11 @@ use model::fault::FaultRecord;
 use model::verdict::Recovery;
 use std::collections::BTreeMap;
 
-/// Recovery is the start of the first sequence of this many good seconds.
+/// Recovery is the start of the first sequence of this many good seconds: those in which at least
+/// 99 % of the sends succeeded.
 const GOOD_SECONDS: usize = 10;
+/// An effect still belongs to a fault if it is this close to the fault's beginning or end.
+const GRACE_MS: u64 = 1_000;
 
 /// One entry for each injected fault.
 pub fn recoveries(
@@ -41,20 +44,20 @@ fn recovery_from(
     // Late sends after the end of the fault, and a grace period of a second, have another cause. A
     // gap starts with the last success before it, so the gap of the next fault may start before
     // that fault.
-    let over_ms = fault.cleared_ms.or(fault.healed_ms).unwrap_or(next_ms).saturating_add(1000);
+    let over_ms = fault.cleared_ms.or(fault.healed_ms).unwrap_or(next_ms).saturating_add(GRACE_MS);
     let until_ms = over_ms.min(next_ms);
     // The gaps that were open when the fault began, or started while it was the current one.
-    let caused = || {
-        measure
-            .gaps
-            .iter()
-            .filter(|gap| gap.to_ms > at_ms && gap.from_ms < until_ms && gap.from_ms + 1000 > at_ms)
+    let caused_gaps = || {
+        measure.gaps.iter().filter(|gap| {
+            gap.to_ms > at_ms && gap.from_ms < until_ms && gap.from_ms + GRACE_MS > at_ms
+        })
     };
     // Detection and the number of bad sends cover the same time. An outage may outlast its fault,
     // and the next fault explains later sends.
-    let outage_end_ms = caused().map(|gap| gap.to_ms).max().unwrap_or(0);
+    let outage_end_ms = caused_gaps().map(|gap| gap.to_ms).max().unwrap_or(0);
     let sends_until_ms = over_ms.max(outage_end_ms).min(next_ms.saturating_sub(1));
-    let hit = |gap: &&Gap| gap.from_ms <= fault.confirmed_ms.unwrap_or(at_ms) + 1000;
+    let began_with_fault =
+        |gap: &&Gap| gap.from_ms <= fault.confirmed_ms.unwrap_or(at_ms) + GRACE_MS;
     let detection_ms = measure.windows.first_bad_ms(at_ms, sends_until_ms);
     let recovery_time_ms =
         recovered_at(good, at_ms, next_ms, end_ms).map(|at| at.saturating_sub(at_ms));
@@ -73,13 +76,13 @@ fn recovery_from(
     Recovery {
         fault: fault.id,
         detection_ms: detection_ms.map(|at| at - at_ms),
-        first_success_ms: caused().filter(hit).map(|gap| gap.to_ms - at_ms).max(),
+        first_success_ms: caused_gaps().filter(began_with_fault).map(|gap| gap.to_ms - at_ms).max(),
         recovery_time_ms,
         unrecovered_ms,
         full_isr_ms,
         incomplete_isr_ms,
         next_fault_ms: next_fault_ms.map(|at| at - at_ms),
-        pause_ms: caused().map(|gap| gap.to_ms - gap.from_ms.max(at_ms)).max().unwrap_or(0),
+        pause_ms: caused_gaps().map(|gap| gap.to_ms - gap.from_ms.max(at_ms)).max().unwrap_or(0),
         in_flight: measure.windows.open_at(fault.confirmed_ms.unwrap_or(at_ms)),
         bad_sends: measure.windows.bad_sends(at_ms, sends_until_ms),
     }
@@ -92,7 +95,7 @@ fn recovered_at(good: &[bool], at_ms: u64, next_ms: u64, end_ms: u64) -> Option<
     // sends are unknown.
     let start = (first..last).find(|&second| {
         let stretch = good.get(second..second + GOOD_SECONDS);
-        second + GOOD_SECONDS <= last && stretch.is_some_and(|good| good.iter().all(|good| *good))
+        second + GOOD_SECONDS <= last && stretch.is_some_and(|seconds| !seconds.contains(&false))
     })?;
     Some((start as u64 * 1000).max(at_ms))
 }
@@ -133,9 +136,9 @@ fn isr_after(
         if next_fault_ms.is_some_and(|next_ms| state.at_ms > next_ms) {
             break;
         }
-        let counts = state.at_ms >= at_ms;
+        let is_after_fault = state.at_ms >= at_ms;
         // The ISR may have been incomplete before this fault.
-        shrunk |= counts && !is_full(&states);
+        shrunk |= is_after_fault && !is_full(&states);
         states.insert((&state.topic, state.partition), state);
         if shrunk && is_full(&states) {
             return IsrAfter::Full { at_ms: state.at_ms };
@@ -156,12 +159,12 @@ pub fn affected(faults: &[FaultRecord], recoveries: &[Recovery], gaps: &[Gap]) -
         let healed_ms =
             fault.cleared_ms.or(fault.healed_ms).or(fault.confirmed_ms).unwrap_or(from_ms);
         let outages =
-            gaps.iter().filter(|gap| gap.to_ms > from_ms && gap.from_ms < healed_ms + 1000);
+            gaps.iter().filter(|gap| gap.to_ms > from_ms && gap.from_ms < healed_ms + GRACE_MS);
         let outage_end_ms = outages.map(|gap| gap.to_ms).max().unwrap_or(0);
         let recovery = recoveries.iter().find(|recovery| recovery.fault == fault.id);
         let full_isr_ms =
             recovery.and_then(|recovery| recovery.full_isr_ms).map_or(0, |ms| from_ms + ms);
-        periods.push((from_ms, healed_ms.max(outage_end_ms).max(full_isr_ms) + 1000));
+        periods.push((from_ms, healed_ms.max(outage_end_ms).max(full_isr_ms) + GRACE_MS));
     }
     periods
 }

@@ -15,13 +15,14 @@ pub struct Window {
     pub ok: u32,
     /// Acknowledged after the deadline.
     pub late: u32,
+    /// Sent with acks=0.
     pub unacknowledged: u32,
     pub fail: u32,
     pub info: u32,
 }
 
 impl Window {
-    fn answered(&mut self, acknowledged: bool, in_time: bool) {
+    fn add_success(&mut self, acknowledged: bool, in_time: bool) {
         match (acknowledged, in_time) {
             (true, true) => self.ok += 1,
             (true, false) => self.late += 1,
@@ -70,13 +71,13 @@ const HISTOGRAMS_MAX: usize = 4_096;
 /// The latencies of acknowledged sends by their intended time. In a run of more than seven minutes,
 /// a histogram covers several windows.
 struct Latencies {
-    windows: usize,
+    windows_per_histogram: usize,
     histograms: Vec<Option<Box<Histogram<u32>>>>,
 }
 
 impl Default for Latencies {
     fn default() -> Self {
-        Latencies { windows: 1, histograms: Vec::new() }
+        Latencies { windows_per_histogram: 1, histograms: Vec::new() }
     }
 }
 
@@ -93,10 +94,10 @@ fn merge(histogram: &mut Option<Box<Histogram<u32>>>, other: &Option<Box<Histogr
 
 impl Latencies {
     fn record(&mut self, window: usize, latency_us: u64) {
-        while window / self.windows >= HISTOGRAMS_MAX {
+        while window / self.windows_per_histogram >= HISTOGRAMS_MAX {
             self.coarsen();
         }
-        let index = window / self.windows;
+        let index = window / self.windows_per_histogram;
         if self.histograms.len() <= index {
             self.histograms.resize(index + 1, None);
         }
@@ -118,12 +119,13 @@ impl Latencies {
             both
         });
         self.histograms = merged.collect();
-        self.windows *= 2;
+        self.windows_per_histogram *= 2;
     }
 
     /// The latencies of the histograms that begin within these windows.
     fn within(&self, windows: Range<usize>) -> Option<Box<Histogram<u32>>> {
-        let index = |window: usize| window.div_ceil(self.windows).min(self.histograms.len());
+        let index =
+            |window: usize| window.div_ceil(self.windows_per_histogram).min(self.histograms.len());
         let mut all = None;
         let part = &self.histograms[index(windows.start)..index(windows.end)];
         part.iter().for_each(|histogram| merge(&mut all, histogram));
@@ -155,10 +157,12 @@ pub struct Windows {
     latencies: Latencies,
     /// By window, the change of the number of sends in flight.
     opened: Vec<i64>,
+    /// By window, the number of acknowledged records that the first live reader had not read.
     unread: Vec<u64>,
 }
 
-fn slot<T: Clone + Default>(windows: &mut Vec<T>, at_ns: u64) -> &mut T {
+/// The entry for the window that contains this time. The vector grows as needed.
+fn entry_at<T: Clone + Default>(windows: &mut Vec<T>, at_ns: u64) -> &mut T {
     let index = (at_ns / WINDOW_NS) as usize;
     if windows.len() <= index {
         windows.resize(index + 1, T::default());
@@ -168,30 +172,30 @@ fn slot<T: Clone + Default>(windows: &mut Vec<T>, at_ns: u64) -> &mut T {
 
 impl Windows {
     pub fn at(&mut self, intended_ns: u64) -> &mut Window {
-        slot(&mut self.windows, intended_ns)
+        entry_at(&mut self.windows, intended_ns)
     }
 
-    pub fn answered(
+    pub fn add_success(
         &mut self,
         intended_ns: u64,
         acknowledged: bool,
         in_time: bool,
         latency_us: u64,
     ) {
-        self.at(intended_ns).answered(acknowledged, in_time);
+        self.at(intended_ns).add_success(acknowledged, in_time);
         self.latencies.record((intended_ns / WINDOW_NS) as usize, latency_us);
     }
 
-    pub fn opened(&mut self, now_ns: u64) {
-        *slot(&mut self.opened, now_ns) += 1;
+    pub fn open_send(&mut self, now_ns: u64) {
+        *entry_at(&mut self.opened, now_ns) += 1;
     }
 
-    pub fn closed(&mut self, now_ns: u64) {
-        *slot(&mut self.opened, now_ns) -= 1;
+    pub fn close_send(&mut self, now_ns: u64) {
+        *entry_at(&mut self.opened, now_ns) -= 1;
     }
 
-    pub fn unread(&mut self, now_ns: u64, count: u64) {
-        *slot(&mut self.unread, now_ns) = count;
+    pub fn set_unread(&mut self, now_ns: u64, count: u64) {
+        *entry_at(&mut self.unread, now_ns) = count;
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Window> {
@@ -236,10 +240,10 @@ impl Windows {
 
     /// Sums windows, so that the chart has at most `points_max` points.
     pub fn series(&self, points_max: u64, phases: Vec<(Phase, u64)>) -> Series {
-        let per_point = (self.windows.len() as u64).div_ceil(points_max).max(1);
+        let per_point = (self.windows.len() as u64).div_ceil(points_max);
         // Finer points are not visible in a chart.
-        let per_point =
-            if per_point == 1 && self.windows.len() > 300 { 2 } else { per_point } as usize;
+        let per_point_min = if self.windows.len() > 300 { 2 } else { 1 };
+        let per_point = per_point.max(per_point_min) as usize;
         let mut series =
             Series { bucket_ms: per_point as u64 * WINDOW_MS, phases, ..Series::default() };
         let mut unread = 0;
@@ -276,7 +280,7 @@ mod tests {
         let mut windows = Windows::default();
         let seconds = 7 * 86_400;
         for second in 0..seconds {
-            windows.answered(second * 1_000_000_000, true, true, 1_000 + second);
+            windows.add_success(second * 1_000_000_000, true, true, 1_000 + second);
         }
         assert!(windows.latencies.histograms.len() <= HISTOGRAMS_MAX);
         let series = windows.series(1_000, Vec::new());

@@ -16,47 +16,49 @@ const GRACE_MS: u64 = 2_000;
 
 struct Rule {
     condition: &'static str,
-    number: fn(&Metrics) -> &[Option<u64>],
+    /// The metric, with one value for each bucket.
+    values: fn(&Metrics) -> &[Option<u64>],
     /// Whether the condition is true for a value; the second argument is the length of its bucket.
     holds: fn(u64, u64) -> bool,
+    /// The alert fires when the condition has been true for this time.
     for_ms: u64,
 }
 
 const RULES: [Rule; 5] = [
     Rule {
         condition: "offline partitions > 0",
-        number: |metrics| &metrics.offline,
+        values: |metrics| &metrics.offline,
         holds: |count, _| count > 0,
         for_ms: 0,
     },
     Rule {
         condition: "under-replicated partitions > 0 for 5 min",
-        number: |metrics| &metrics.under_replicated,
+        values: |metrics| &metrics.under_replicated,
         holds: |count, _| count > 0,
         for_ms: 300_000,
     },
     Rule {
         condition: "replica lag > 10,000",
-        number: |metrics| &metrics.lag_max,
+        values: |metrics| &metrics.lag_max,
         holds: |count, _| count > 10_000,
         for_ms: 0,
     },
     Rule {
         condition: "ISR shrinks > 5 a second",
-        number: |metrics| &metrics.isr_shrinks,
+        values: |metrics| &metrics.isr_shrinks,
         holds: |count, bucket_ms| count * 1_000 > 5 * bucket_ms,
         for_ms: 0,
     },
     Rule {
         condition: "active controllers ≠ 1",
-        number: |metrics| &metrics.active_controllers,
+        values: |metrics| &metrics.active_controllers,
         holds: |count, _| count != 1,
         for_ms: 0,
     },
 ];
 
 /// Each rule with the times at which it would have fired; empty if no metrics were collected.
-pub fn held_against(metrics: &Metrics) -> Vec<Alert> {
+pub fn evaluate(metrics: &Metrics) -> Vec<Alert> {
     if metrics.offline.is_empty() {
         return Vec::new();
     }
@@ -64,9 +66,9 @@ pub fn held_against(metrics: &Metrics) -> Vec<Alert> {
 }
 
 fn alert(rule: &Rule, metrics: &Metrics) -> Alert {
-    let (numbers, bucket_ms) = ((rule.number)(metrics), metrics.bucket_ms);
-    let reported = numbers.iter().flatten().count();
-    let length_ms = numbers.len() as u64 * bucket_ms;
+    let (values, bucket_ms) = ((rule.values)(metrics), metrics.bucket_ms);
+    let reported = values.iter().flatten().count();
+    let length_ms = values.len() as u64 * bucket_ms;
     let not_applicable = if reported == 0 {
         Some("no node reported this metric".to_string())
     } else if length_ms < rule.for_ms {
@@ -75,12 +77,13 @@ fn alert(rule: &Rule, metrics: &Metrics) -> Alert {
         None
     };
     let mut fired: Vec<(u64, u64)> = Vec::new();
-    let mut begun = None;
-    for (at, number) in (0..).zip(numbers.iter().copied().chain([None])) {
-        let now_ms = at * bucket_ms;
-        if number.is_some_and(|number| (rule.holds)(number, bucket_ms)) {
-            begun.get_or_insert(now_ms);
-        } else if let Some(begun_ms) = begun.take()
+    let mut holds_since_ms = None;
+    // The final `None` ends an alert that still fires at the end of the run.
+    for (bucket, value) in (0..).zip(values.iter().copied().chain([None])) {
+        let now_ms = bucket * bucket_ms;
+        if value.is_some_and(|value| (rule.holds)(value, bucket_ms)) {
+            holds_since_ms.get_or_insert(now_ms);
+        } else if let Some(begun_ms) = holds_since_ms.take()
             && begun_ms + rule.for_ms < now_ms
         {
             fired.push((begun_ms + rule.for_ms, now_ms));
@@ -113,10 +116,8 @@ pub fn undetected(alerts: &[Alert], verdict: &Verdict) -> Vec<String> {
     }
     for recovery in verdict.recoveries.iter().filter(|recovery| recovery.pause_ms > 0) {
         let fault = verdict.faults.iter().find(|fault| fault.id == recovery.fault);
-        let Some((fault, requested)) = fault.and_then(|fault| Some((fault, fault.asked_ms?)))
-        else {
-            continue;
-        };
+        let Some(fault) = fault else { continue };
+        let Some(requested) = fault.asked_ms else { continue };
         let to = fault.cleared_ms.unwrap_or(requested).max(requested + recovery.pause_ms);
         if !alerted(requested, to) {
             undetected.push(format!(
@@ -151,7 +152,7 @@ mod tests {
     }
 
     fn alert_for(metrics: &Metrics, rule: &str) -> Alert {
-        let alerts = held_against(metrics);
+        let alerts = evaluate(metrics);
         alerts.into_iter().find(|alert| alert.rule.contains(rule)).expect("the rule")
     }
 
@@ -188,6 +189,6 @@ mod tests {
 
     #[test]
     fn there_are_no_alerts_without_metrics() {
-        assert!(held_against(&Metrics::default()).is_empty());
+        assert!(evaluate(&Metrics::default()).is_empty());
     }
 }

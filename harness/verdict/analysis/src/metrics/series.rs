@@ -29,7 +29,7 @@ pub fn read(run: &RunDir) -> Metrics {
 pub(crate) fn from_scrapes(scrapes: impl Iterator<Item = Scrape>) -> Metrics {
     let mut collected = Collected::default();
     for scrape in scrapes {
-        collected.take(&scrape);
+        collected.add(&scrape);
     }
     collected.finish()
 }
@@ -39,13 +39,16 @@ struct Collected {
     /// The metrics of each node, by bucket.
     buckets: Vec<BTreeMap<String, Bucket>>,
     nodes: BTreeMap<String, Node>,
+    /// The periods in which a node did not respond.
     silences: Vec<ScrapeGap>,
 }
 
 /// The state of a node across buckets.
 #[derive(Default)]
 struct Node {
+    /// The last value of its counter.
     isr_shrinks: Option<f64>,
+    /// The period without responses that has not ended yet.
     silent: Option<ScrapeGap>,
 }
 
@@ -62,7 +65,7 @@ struct Bucket {
 }
 
 impl Collected {
-    fn take(&mut self, scrape: &Scrape) {
+    fn add(&mut self, scrape: &Scrape) {
         let at = usize::try_from(scrape.at_ms / BUCKET_MS).unwrap_or(usize::MAX);
         // No run is longer than a week. This limits the memory for a damaged file.
         if at > 7 * 86_400 {
@@ -90,9 +93,9 @@ impl Collected {
         }
         let value = |name: &str| values.get(name).copied().filter(|value| *value >= 0.0);
         let bucket = self.buckets[at].entry(scrape.node.clone()).or_default();
-        bucket.under_replicated = most(bucket.under_replicated, value(name::UNDER_REPLICATED));
-        bucket.offline = most(bucket.offline, value(name::OFFLINE));
-        bucket.lag_max = most(bucket.lag_max, value(name::LAG_MAX));
+        bucket.under_replicated = larger(bucket.under_replicated, value(name::UNDER_REPLICATED));
+        bucket.offline = larger(bucket.offline, value(name::OFFLINE));
+        bucket.lag_max = larger(bucket.lag_max, value(name::LAG_MAX));
         bucket.active_controllers = value(name::ACTIVE_CONTROLLERS).or(bucket.active_controllers);
         if let Some(count) = value(name::ISR_SHRINKS) {
             let new = match node.isr_shrinks.replace(count) {
@@ -109,24 +112,24 @@ impl Collected {
     fn finish(mut self) -> Metrics {
         self.silences.extend(self.nodes.into_values().filter_map(|node| node.silent));
         self.silences.truncate(SILENCES_MAX);
-        let together = self.buckets.len().div_ceil(BUCKETS_MAX).max(1);
-        let chunks = || self.buckets.chunks(together);
-        let over = |measure: fn(&Bucket) -> Option<f64>, nodes: Fold, time: Fold| {
-            let bucket =
-                |bucket: &BTreeMap<String, Bucket>| nodes.over(bucket.values().filter_map(measure));
-            let chunk = |chunk: &[BTreeMap<String, Bucket>]| {
-                time.over(chunk.iter().filter_map(bucket)).map(|value| value as u64)
+        let merged_buckets = self.buckets.len().div_ceil(BUCKETS_MAX).max(1);
+        // Aggregates a metric over the nodes of each bucket, and then over the merged buckets.
+        let series = |metric: fn(&Bucket) -> Option<f64>, of_nodes: Fold, of_time: Fold| {
+            let cluster_value =
+                |nodes: &BTreeMap<String, Bucket>| of_nodes.over(nodes.values().filter_map(metric));
+            let merged_value = |buckets: &[BTreeMap<String, Bucket>]| {
+                of_time.over(buckets.iter().filter_map(cluster_value)).map(|value| value as u64)
             };
-            chunks().map(chunk).collect::<Vec<_>>()
+            self.buckets.chunks(merged_buckets).map(merged_value).collect::<Vec<_>>()
         };
         Metrics {
             missing: None,
-            bucket_ms: BUCKET_MS * together as u64,
-            under_replicated: over(|node| node.under_replicated, Fold::Sum, Fold::Most),
-            offline: over(|node| node.offline, Fold::Most, Fold::Most),
-            isr_shrinks: over(|node| node.isr_shrinks, Fold::Sum, Fold::Sum),
-            lag_max: over(|node| node.lag_max, Fold::Most, Fold::Most),
-            active_controllers: over(|node| node.active_controllers, Fold::Sum, Fold::Last),
+            bucket_ms: BUCKET_MS * merged_buckets as u64,
+            under_replicated: series(|node| node.under_replicated, Fold::Sum, Fold::Max),
+            offline: series(|node| node.offline, Fold::Max, Fold::Max),
+            isr_shrinks: series(|node| node.isr_shrinks, Fold::Sum, Fold::Sum),
+            lag_max: series(|node| node.lag_max, Fold::Max, Fold::Max),
+            active_controllers: series(|node| node.active_controllers, Fold::Sum, Fold::Last),
             scrape_gaps: self.silences,
             alerts: Vec::new(),
             undetected: Vec::new(),
@@ -138,7 +141,7 @@ impl Collected {
 #[derive(Clone, Copy)]
 enum Fold {
     Sum,
-    Most,
+    Max,
     Last,
 }
 
@@ -147,14 +150,14 @@ impl Fold {
     fn over(self, values: impl Iterator<Item = f64>) -> Option<f64> {
         values.reduce(|before, value| match self {
             Fold::Sum => before + value,
-            Fold::Most => before.max(value),
+            Fold::Max => before.max(value),
             Fold::Last => value,
         })
     }
 }
 
-fn most(before: Option<f64>, now: Option<f64>) -> Option<f64> {
-    Fold::Most.over(before.into_iter().chain(now))
+fn larger(before: Option<f64>, now: Option<f64>) -> Option<f64> {
+    Fold::Max.over(before.into_iter().chain(now))
 }
 
 #[cfg(test)]

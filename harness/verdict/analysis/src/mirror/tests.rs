@@ -132,7 +132,7 @@ fn only_as_many_destroyed_replicas_as_the_topic_guarantees_excuse_a_loss() {
         cluster.verdict.faults.push(fault(node, "cleared", destroys));
         let properties = [("min.insync.replicas".into(), min_insync.into())].into();
         let settings = Settings { replication_factor: 3, properties, ..Settings::default() };
-        may_have_lost(&cluster, &settings).is_some()
+        why_may_have_lost(&cluster, &settings).is_some()
     };
     assert!(is_excused("1", "n1", "disk"));
     assert!(!is_excused("2", "n1", "disk"));

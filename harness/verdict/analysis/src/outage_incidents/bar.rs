@@ -7,8 +7,9 @@ use std::ops::Range;
 /// acknowledgement precedes a fault by the interval of the sends.
 const SLIVER_MS: u64 = 250;
 
+/// An outage as a bar on the time axis, of which phases claim parts.
 pub(super) struct Bar {
-    /// In order, and none is empty.
+    /// The times that no phase has claimed, in order. None of them is empty.
     free: Vec<Range<u64>>,
     phases: Vec<OutagePhase>,
 }

@@ -45,26 +45,26 @@ impl<'a> ClientPhases<'a> {
     }
 
     /// Claims the times that all other phases have left, as far as the client explains them.
-    pub fn recoveries(&self, bar: &mut Bar) {
+    pub fn claim_recoveries(&self, bar: &mut Bar) {
         if self.subject.operation == Operation::Read {
-            self.without_writes(bar);
+            self.claim_times_without_writes(bar);
         }
         for time in bar.free() {
-            if let Some((handshake, setting)) = self.handshake(&time) {
+            if let Some((handshake, setting)) = self.handshake_wait(&time) {
                 bar.claim(PhaseKind::RequestTimeout, handshake, Some(setting));
             }
         }
         for time in bar.free() {
             let before = bar.kind_before(time.start);
             let follows_phase = before.is_some_and(|kind| kind != PhaseKind::Unexplained);
-            if let Some((kind, setting)) = self.recovery(&time, follows_phase) {
+            if let Some((kind, setting)) = self.explain_recovery(&time, follows_phase) {
                 bar.claim(kind, time, setting);
             }
         }
     }
 
     /// Readers have nothing to read while writes stop, or go to a leader that loses them.
-    fn without_writes(&self, bar: &mut Bar) {
+    fn claim_times_without_writes(&self, bar: &mut Bar) {
         let (log, partition) = (self.subject.gap.log, self.subject.partition());
         for gap in self.evidence.gaps.writes.iter().filter(|gap| gap.log == log) {
             bar.claim(PhaseKind::NoWrites, gap.from_ms..gap.to_ms, None);
@@ -75,7 +75,8 @@ impl<'a> ClientPhases<'a> {
         }
     }
 
-    pub fn rebalances(&self, bar: &mut Bar) {
+    /// Claims the times in which readers waited until their group had assigned the partition again.
+    pub fn claim_rebalances(&self, bar: &mut Bar) {
         if self.subject.operation == Operation::Write {
             return;
         }
@@ -93,8 +94,8 @@ impl<'a> ClientPhases<'a> {
                 self.client.group_session(self.evidence.facts),
                 self.client.timeout("max.poll.interval.ms", 300_000),
             ];
-            let nearest = timeouts.into_iter().flatten().filter(has_expired);
-            let expired = nearest.min_by_key(|timeout| timeout.ms.abs_diff(waited_ms));
+            let candidates = timeouts.into_iter().flatten().filter(has_expired);
+            let expired = candidates.min_by_key(|timeout| timeout.ms.abs_diff(waited_ms));
             // A member that gives up its partitions at once has not failed.
             let is_orderly =
                 assignment.revoked_ms.is_some_and(|ms| ms < gap.from_ms + TOLERANCE_MS);
@@ -106,15 +107,15 @@ impl<'a> ClientPhases<'a> {
         }
     }
 
-    /// The end of `time`, if the client waited for a new connection to the silent former leader
-    /// after its request had timed out.
-    fn handshake(&self, time: &Range<u64>) -> Option<(Range<u64>, GoverningSetting)> {
+    /// The last part of `time`, in which the client waited for a new connection to the silent
+    /// former leader after its request had timed out. `None`: the times do not fit such a wait.
+    fn handshake_wait(&self, time: &Range<u64>) -> Option<(Range<u64>, GoverningSetting)> {
         let fault = self.subject.fault?;
         let handshake = self.client.handshake_timeout()?;
         let timed_out_ms = self.subject.gap.from_ms + self.client.response_timeout()?.ms;
         let expiry_ms = timed_out_ms + handshake.ms;
         let latest_ms = expiry_ms.min(end_ms(fault)) + self.retry_ms_max();
-        if self.former(fault, time) != FormerLeader::Silent
+        if self.former_leader(fault, time) != FormerLeader::Silent
             || time.end <= timed_out_ms + self.retry_ms_max()
             || time.end > latest_ms
         {
@@ -130,11 +131,14 @@ impl<'a> ClientPhases<'a> {
         self.subject.gap.is_open || fault.healed_ms.is_some_and(|healed_ms| time.end >= healed_ms)
     }
 
-    /// `time` begins when the partition was available. `None`: it is unexplained.
-    fn recovery(&self, time: &Range<u64>, follows_phase: bool) -> Option<Explanation> {
+    /// Explains the `time` from when the partition was available until the client used it.
+    /// `follows_phase`: an explained phase ends where it begins. `None`: it is unexplained.
+    fn explain_recovery(&self, time: &Range<u64>, follows_phase: bool) -> Option<Explanation> {
         let length_ms = time.end - time.start;
-        let former =
-            self.subject.fault.map_or(FormerLeader::Closed, |fault| self.former(fault, time));
+        let former = self
+            .subject
+            .fault
+            .map_or(FormerLeader::Closed, |fault| self.former_leader(fault, time));
         if !follows_phase && former == FormerLeader::Closed {
             return None;
         }
@@ -142,7 +146,7 @@ impl<'a> ClientPhases<'a> {
             return Some((PhaseKind::Retry, None));
         }
         if let Some(fault) = self.subject.fault
-            && let Some(waiting) = self.with_former_leader(fault, former, time)
+            && let Some(waiting) = self.explain_by_former_leader(fault, former, time)
         {
             return Some(waiting);
         }
@@ -153,12 +157,12 @@ impl<'a> ClientPhases<'a> {
         Some((PhaseKind::Retry, backoff.map(|backoff| backoff.setting)))
     }
 
-    /// Both libraries add up to 20 % to a backoff (KIP-580).
+    /// The longest wait for a retry. Both libraries add up to 20 % to a backoff (KIP-580).
     fn retry_ms_max(&self) -> u64 {
         self.client.backoff().map_or(0, |backoff| backoff.ms * 6 / 5) + TOLERANCE_MS
     }
 
-    fn former(&self, fault: &FaultRecord, time: &Range<u64>) -> FormerLeader {
+    fn former_leader(&self, fault: &FaultRecord, time: &Range<u64>) -> FormerLeader {
         let leader_at = |at_ms| self.subject.state_at(at_ms).map(|state| state.leader);
         // A client that made progress after the failover may have found the new leader long ago.
         let start_ms = fault.asked_ms.map(|asked_ms| asked_ms.max(self.subject.gap.from_ms));
@@ -179,7 +183,9 @@ impl<'a> ClientPhases<'a> {
         }
     }
 
-    fn with_former_leader(
+    /// Explains `time` by a client that still used the former leader: it waited for a response, or
+    /// had stale metadata.
+    fn explain_by_former_leader(
         &self,
         fault: &FaultRecord,
         former: FormerLeader,
@@ -204,11 +210,11 @@ impl<'a> ClientPhases<'a> {
         if former == FormerLeader::Silent {
             return is_ended_by_healing.then_some((PhaseKind::RequestTimeout, None));
         }
-        let interval = self.client.metadata_interval();
-        let interval =
-            interval.filter(|interval| time.end <= time.start + interval.ms + TOLERANCE_MS);
-        let was_due = interval.as_ref().is_some_and(|interval| time.start + interval.ms < over_ms);
-        (is_ended_by_healing || was_due)
+        let covers_time = |interval: &Timeout| time.end <= time.start + interval.ms + TOLERANCE_MS;
+        let interval = self.client.metadata_interval().filter(covers_time);
+        let was_refresh_due =
+            interval.as_ref().is_some_and(|interval| time.start + interval.ms < over_ms);
+        (is_ended_by_healing || was_refresh_due)
             .then(|| (PhaseKind::StaleLeader, interval.map(|interval| interval.setting)))
     }
 

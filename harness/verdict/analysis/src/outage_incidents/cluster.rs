@@ -18,6 +18,7 @@ use std::ops::Range;
 pub(super) struct ClusterPhases<'a> {
     evidence: &'a Evidence<'a>,
     subject: &'a Subject<'a>,
+    /// The operation waits for the in-sync followers, and not only for the leader.
     needs_followers: bool,
     bar: &'a mut Bar,
 }
@@ -31,27 +32,28 @@ impl<'a> ClusterPhases<'a> {
     }
 
     /// Claims what the observer's records show.
-    pub fn observed(&mut self) {
-        self.unobserved();
-        self.unavailable_states();
-        self.detections();
+    pub fn claim_observed(&mut self) {
+        self.claim_unobserved();
+        self.claim_unavailable_states();
+        self.claim_detections();
     }
 
     fn observations(&self) -> &[Observation] {
         &self.evidence.facts.observations
     }
 
-    /// The times in which the state of the partition is not known.
-    fn unobserved(&mut self) {
-        let (mut silent_ms, mut blind_ms, mut times) = (None, None, Vec::new());
+    /// Claims the times in which the state of the partition is not known: no broker responded to
+    /// requests for metadata, or the observer could not read the state.
+    fn claim_unobserved(&mut self) {
+        let (mut no_broker_ms, mut blind_ms, mut times) = (None, None, Vec::new());
         for observation in self.observations() {
             match *observation {
                 Observation::Describe { at_ms, request: DescribeRequest::Topics, answered } => {
                     if !answered {
-                        silent_ms.get_or_insert(at_ms);
+                        no_broker_ms.get_or_insert(at_ms);
                         continue;
                     }
-                    times.extend(silent_ms.take().map(|ms| (PhaseKind::NoBroker, ms..at_ms)));
+                    times.extend(no_broker_ms.take().map(|ms| (PhaseKind::NoBroker, ms..at_ms)));
                     times.extend(blind_ms.take().map(|ms| (PhaseKind::Unexplained, ms..at_ms)));
                 }
                 Observation::Blind { at_ms, .. } => blind_ms = blind_ms.or(Some(at_ms)),
@@ -63,14 +65,17 @@ impl<'a> ClusterPhases<'a> {
                 _ => {}
             }
         }
-        times.extend(silent_ms.map(|ms| (PhaseKind::NoBroker, ms..u64::MAX)));
+        times.extend(no_broker_ms.map(|ms| (PhaseKind::NoBroker, ms..u64::MAX)));
         times.extend(blind_ms.map(|ms| (PhaseKind::Unexplained, ms..u64::MAX)));
         times.retain(|(_, time)| time.end.saturating_sub(time.start) > TOLERANCE_MS);
+        // `NoBroker` claims first, so that it takes precedence over `Unexplained`.
         times.sort_by_key(|(kind, _)| *kind != PhaseKind::NoBroker);
         times.into_iter().for_each(|(kind, time)| self.bar.claim(kind, time, None));
     }
 
-    fn unavailable_states(&mut self) {
+    /// Claims the times without a leader, or with too few in-sync replicas for the settings in
+    /// force.
+    fn claim_unavailable_states(&mut self) {
         let Subject { states, topic, gap, .. } = self.subject;
         let ends = states.iter().skip(1).map(|next| next.at_ms).chain([u64::MAX]);
         for (state, to_ms) in states.iter().zip(ends) {
@@ -81,23 +86,23 @@ impl<'a> ClusterPhases<'a> {
                 // The first settings also apply before they were read.
                 let from_ms = if index == 0 { state.at_ms } else { state.at_ms.max(*changed_ms) };
                 let next_ms = topic.settings.get(index + 1).map_or(u64::MAX, |(at_ms, _)| *at_ms);
-                self.unavailable_state(state, settings, from_ms..to_ms.min(next_ms));
+                self.claim_if_unavailable(state, settings, from_ms..to_ms.min(next_ms));
             }
         }
     }
 
-    fn unavailable_state(
+    fn claim_if_unavailable(
         &mut self,
         state: &PartitionState,
         settings: &TopicSettings,
         time: Range<u64>,
     ) {
-        let least = settings.min_insync_replicas;
+        let min_insync = settings.min_insync_replicas;
         if state.leader < 0 {
             let setting = self.forbidden_election(state, settings);
             self.bar.claim(PhaseKind::NoLeader, time, setting);
-        } else if self.needs_followers && state.isr.len() < least.into() {
-            let setting = topic_setting(settings, "min.insync.replicas", least.to_string());
+        } else if self.needs_followers && state.isr.len() < min_insync.into() {
+            let setting = topic_setting(settings, "min.insync.replicas", min_insync.to_string());
             self.bar.claim(PhaseKind::TooFewReplicas, time, Some(setting));
         }
     }
@@ -130,9 +135,10 @@ impl<'a> ClusterPhases<'a> {
         })
     }
 
-    /// Clients may learn of a change before the observer does.
-    fn detections(&mut self) {
+    /// Claims the time until each failed broker left the ISR.
+    fn claim_detections(&mut self) {
         let (subject, gap) = (self.subject, self.subject.gap);
+        // Clients may learn of a change before the observer does.
         for (before, after) in subject.changes(gap.from_ms, gap.to_ms + TOLERANCE_MS) {
             // A reassignment removes replicas that have not failed.
             if before.isr.iter().any(|id| !after.replicas.contains(id)) {
@@ -141,7 +147,7 @@ impl<'a> ClusterPhases<'a> {
             // The last member of an ISR may stay in it.
             let has_left = |id: &i32| !after.isr.contains(id) || after.leader < 0;
             if before.leader >= 0 && has_left(&before.leader) {
-                self.detection(PhaseKind::LeaderDetection, before.leader, after.at_ms);
+                self.claim_detection(PhaseKind::LeaderDetection, before.leader, after.at_ms);
                 continue;
             }
             if !self.needs_followers {
@@ -154,11 +160,12 @@ impl<'a> ClusterPhases<'a> {
                 true => PhaseKind::FollowerDetection,
                 false => PhaseKind::FollowerLag,
             };
-            self.detection(kind, follower, after.at_ms);
+            self.claim_detection(kind, follower, after.at_ms);
         }
     }
 
-    fn detection(&mut self, kind: PhaseKind, broker: i32, noticed_ms: u64) {
+    /// Claims the time from the failure of a broker until the cluster had noticed it.
+    fn claim_detection(&mut self, kind: PhaseKind, broker: i32, noticed_ms: u64) {
         let (evidence, outage_from_ms) = (self.evidence, self.subject.gap.from_ms);
         let involves = |fault: &&FaultRecord| {
             fault.sides().any(|node| evidence.broker_id(node) == Some(broker))
@@ -172,22 +179,29 @@ impl<'a> ClusterPhases<'a> {
         if kind == PhaseKind::FollowerLag {
             let lag = settings::node_timeout(evidence.facts, Place::Broker, LAG_TIME, 30_000);
             // The leader checks its followers at half of this interval.
-            let setting = failure.agrees(lag, noticed_ms, |lag_ms| lag_ms * 3 / 2);
+            let setting = failure.setting_if_expired(lag, noticed_ms, |lag_ms| lag_ms * 3 / 2);
             return self.bar.claim(kind, failure.latest_ms..noticed_ms, setting);
         }
         let mut election_ms = 0;
         if self.controller_at(failure.latest_ms) == Some(broker) {
-            election_ms = self.controller_election(broker, &mut failure, noticed_ms);
+            election_ms = self.claim_controller_election(broker, &mut failure, noticed_ms);
         }
         // The controller checks the sessions at an eighth of their length.
         let longest = |session_ms| session_ms * 9 / 8 + election_ms;
-        let setting = failure.agrees(settings::broker_session(evidence.facts), noticed_ms, longest);
+        let session = settings::broker_session(evidence.facts);
+        let setting = failure.setting_if_expired(session, noticed_ms, longest);
         self.bar.claim(kind, failure.latest_ms..noticed_ms, setting);
     }
 
-    /// A new controller begins every session anew, so the failure counts from its election. Returns
-    /// the most time for an election that was not seen in time.
-    fn controller_election(&mut self, former: i32, failure: &mut Failure, noticed_ms: u64) -> u64 {
+    /// Claims the election that replaced a failed controller, and moves `failure` to its end,
+    /// because a new controller restarts every session. Returns the time to allow for the election
+    /// in addition: 0 if it was observed, and otherwise its longest possible duration.
+    fn claim_controller_election(
+        &mut self,
+        former: i32,
+        failure: &mut Failure,
+        noticed_ms: u64,
+    ) -> u64 {
         let timeout =
             settings::node_timeout(self.evidence.facts, Place::Controller, FETCH_TIME, 2_000);
         // A vote may be split once.
@@ -202,14 +216,15 @@ impl<'a> ClusterPhases<'a> {
         let Some(elected_ms) = elected_ms.filter(|at_ms| *at_ms <= limit_ms) else {
             return longest_ms;
         };
-        let setting = failure.agrees(timeout, elected_ms, |_| longest_ms);
+        let setting = failure.setting_if_expired(timeout, elected_ms, |_| longest_ms);
         self.bar.claim(PhaseKind::ControllerElection, failure.latest_ms..elected_ms, setting);
         *failure = Failure { earliest_ms: elected_ms, latest_ms: elected_ms };
         0
     }
 
-    /// Faults on a replica that the partition needed, and that stayed in the ISR.
-    pub fn undetected_faults(&mut self) {
+    /// Claims the time of each fault on a replica that the partition needed, and that stayed in the
+    /// ISR.
+    pub fn claim_undetected_faults(&mut self) {
         let (evidence, subject) = (self.evidence, self.subject);
         for fault in evidence.faults_between(subject.gap.from_ms, subject.gap.to_ms) {
             let time = fault.asked_ms.unwrap_or(0)..end_ms(fault);
@@ -227,7 +242,8 @@ impl<'a> ClusterPhases<'a> {
         }
     }
 
-    /// The session, if the fault stopped the heartbeats for a shorter time.
+    /// The setting of the brokers' session timeout, if the fault stopped the heartbeats for a
+    /// shorter time than that.
     fn outlasting_session(
         &self,
         fault: &FaultRecord,
@@ -249,16 +265,17 @@ impl<'a> ClusterPhases<'a> {
 const LAG_TIME: &str = "replica.lag.time.max.ms";
 const FETCH_TIME: &str = "controller.quorum.fetch.timeout.ms";
 
-/// When a node failed.
+/// The bounds of the time at which a node failed.
 struct Failure {
     earliest_ms: u64,
     latest_ms: u64,
 }
 
 impl Failure {
-    /// The timeout, if it can have expired at this time. It counts from the last heartbeat, which
-    /// precedes the failure. `longest_ms`: how long an expiry can take with a value.
-    fn agrees(
+    /// The timeout's setting, if it can have expired at `noticed_ms`. It counts from the last
+    /// heartbeat, which precedes the failure. `longest_ms` maps its value to the longest time until
+    /// its expiry is noticed.
+    fn setting_if_expired(
         &self,
         timeout: Option<Timeout>,
         noticed_ms: u64,

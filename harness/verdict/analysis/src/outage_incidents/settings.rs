@@ -13,7 +13,8 @@ pub(super) struct Timeout {
 }
 
 impl Timeout {
-    /// `found`: its value if that is known, with how it is known. `None`: it is no number.
+    /// `found`: its configured value, and how that is known; without one, `default` applies.
+    /// Returns `None` if the value is not a number.
     fn new(
         place: Place,
         name: &str,
@@ -29,8 +30,8 @@ impl Timeout {
     }
 }
 
-/// A run records only the settings of brokers that differ from their defaults. Dedicated
-/// controllers may have other values than the brokers report.
+/// A timeout of the nodes. A run records only the settings of brokers that differ from their
+/// defaults. Dedicated controllers may have other values than the brokers report.
 pub(super) fn node_timeout(
     facts: &Facts,
     place: Place,
@@ -87,14 +88,14 @@ impl<'a> Client<'a> {
         Some(Client { place, library, properties })
     }
 
-    /// `None`: the library is not known.
+    /// A timeout of the client, as it was set or by its default. `None`: the library is not known.
     pub fn timeout(&self, name: &str, default_ms: u64) -> Option<Timeout> {
         self.library?;
         let found = self.properties.get(name).map(|value| (value.as_str(), Basis::Set));
         Timeout::new(self.place, name, found, (default_ms, Basis::LibraryDefault))
     }
 
-    /// After which it closes the connection to a broker that does not respond.
+    /// The time after which the client closes the connection to a broker that does not respond.
     pub fn response_timeout(&self) -> Option<Timeout> {
         match self.library? {
             Library::Librdkafka => self.timeout("socket.timeout.ms", 60_000),
@@ -102,8 +103,8 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// After which it gives up a new connection to a broker that does not respond. librdkafka may
-    /// request no metadata until then, if it had no connection to another broker.
+    /// The time after which the client gives up a new connection to a broker that does not respond.
+    /// librdkafka may request no metadata until then, if it had no connection to another broker.
     pub fn handshake_timeout(&self) -> Option<Timeout> {
         match self.library? {
             Library::Librdkafka => self.timeout("api.version.request.timeout.ms", 10_000),
@@ -111,7 +112,7 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// After which it requests metadata without a reason.
+    /// The interval at which the client refreshes its metadata, even without an error.
     pub fn metadata_interval(&self) -> Option<Timeout> {
         match self.library? {
             Library::Librdkafka => self.timeout("topic.metadata.refresh.interval.ms", 300_000),
@@ -123,7 +124,7 @@ impl<'a> Client<'a> {
         self.timeout("retry.backoff.max.ms", 1_000)
     }
 
-    /// After which the group removes a member that sends no heartbeats.
+    /// The time after which the group removes a member that sends no heartbeats.
     pub fn group_session(&self, facts: &Facts) -> Option<Timeout> {
         match self.properties.get("group.protocol").map(String::as_str) {
             Some("consumer") => {

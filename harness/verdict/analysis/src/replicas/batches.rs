@@ -49,10 +49,11 @@ impl Batches {
                 }
             };
             self.bytes.resize(LOG_OVERHEAD_BYTES, 0);
-            if !filled(reader, &mut self.bytes)? {
+            if !try_fill(reader, &mut self.bytes)? {
                 self.reader = None;
                 continue;
             }
+            // A batch begins with its base offset (8 bytes) and the length of its rest (4 bytes).
             let length = i32::from_be_bytes([8, 9, 10, 11].map(|at| self.bytes[at]));
             let rest = usize::try_from(length).unwrap_or(0);
             if rest == 0 {
@@ -71,7 +72,7 @@ impl Batches {
 }
 
 /// Fills the buffer; `false` if the file ends before.
-fn filled(reader: &mut impl Read, bytes: &mut [u8]) -> Result<bool> {
+fn try_fill(reader: &mut impl Read, bytes: &mut [u8]) -> Result<bool> {
     match reader.read_exact(bytes) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(false),

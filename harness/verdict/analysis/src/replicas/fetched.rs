@@ -27,6 +27,7 @@ const REFUSALS: [&str; 4] = [
     "CLUSTER_AUTHORIZATION_FAILED",
     "INVALID_REQUEST",
 ];
+/// The errors for records that the broker has removed from its disk.
 const REMOVALS: [&str; 2] = ["OFFSET_OUT_OF_RANGE", "OFFSET_MOVED_TO_TIERED_STORAGE"];
 
 /// A cluster whose replicas are read with Fetch requests until `deadline`.
@@ -41,16 +42,13 @@ pub struct RunningCluster<'a> {
 
 impl RunningCluster<'_> {
     /// Compares the replicas of these logs, one log at a time. Errors are part of the report.
-    pub fn compare(&self, ended: &[FinalLog]) -> ReplicaReport {
-        compare_all(ended, |log, node| {
+    pub fn compare(&self, logs: &[FinalLog]) -> ReplicaReport {
+        compare_all(logs, |log, node| {
             // Below its local log start offset, every replica would return the same remote segment.
             let is_tiered =
-                ended.iter().any(|end| end.log == log.log && end.cleanup == Cleanup::Tiered);
-            self.open(
-                log,
-                node,
-                if is_tiered { OffsetSpec::LocalLogStart } else { OffsetSpec::LogStart },
-            )
+                logs.iter().any(|known| known.log == log.log && known.cleanup == Cleanup::Tiered);
+            let start = if is_tiered { OffsetSpec::LocalLogStart } else { OffsetSpec::LogStart };
+            self.open(log, node, start)
         })
     }
 
@@ -62,7 +60,9 @@ impl RunningCluster<'_> {
         let broker = *self.brokers.get(node).with_context(|| format!("{node} is no broker"))?;
         let (topic, partition) = (log.topic.clone(), log.log.partition);
         let offset = |spec| self.request(|admin| admin.offset(broker, &topic, partition, spec));
-        let (mut next, end) = (offset(start)?.0, offset(OffsetSpec::LogEnd)?.0.min(log.to));
+        let (mut next, _) = offset(start)?;
+        let (log_end, _) = offset(OffsetSpec::LogEnd)?;
+        let end = log_end.min(log.to);
         if next < 0 || end < 0 {
             bail!(Omitted(format!("{node} does not report the offsets of its replica")));
         }
@@ -94,7 +94,7 @@ impl RunningCluster<'_> {
         Ok(())
     }
 
-    /// At least one batch that ends above this offset.
+    /// Repeats the fetch until it returns at least one batch that ends above this offset.
     fn fetch(
         &self,
         broker: i32,
@@ -124,6 +124,7 @@ impl RunningCluster<'_> {
         }
     }
 
+    /// Sends a request, and repeats it after a retriable error.
     fn request<T>(&self, send: impl Fn(&mut Admin) -> Result<T, AdminError>) -> Result<T> {
         let mut retries = 0;
         loop {
@@ -146,7 +147,8 @@ impl RunningCluster<'_> {
     }
 }
 
-/// `None`: something may be wrong with the replica.
+/// Why this error only omits the log from the comparison. `None`: something may be wrong with the
+/// replica.
 fn omitted(error: &AdminError) -> Option<Omitted> {
     let refused = "the cluster does not let clients read each replica";
     let why = match error {
@@ -160,7 +162,7 @@ fn omitted(error: &AdminError) -> Option<Omitted> {
     Some(Omitted(format!("{why} ({error})")))
 }
 
-/// A response may end within a batch.
+/// The complete batches of a response, which may end within a batch.
 pub(super) fn complete_batches(mut bytes: &[u8]) -> Result<VecDeque<Stored>> {
     let mut batches = VecDeque::new();
     while bytes.len() >= HEADER_BYTES {

@@ -96,8 +96,10 @@ fn sorted_losses(checks: &[Check], records: &[LostRecords]) -> Vec<Loss> {
     losses
 }
 
-/// The log may have stopped to acknowledge before the fault that destroyed its records. Without
-/// such a fault, an election lost them, and the last fault before it counts.
+/// Adds the fault that caused the loss, and the time from the first lost acknowledgement to it.
+/// That is the first destructive fault near the end of the window; the log may have stopped
+/// acknowledging before it. Without such a fault, an election lost the records, and the last fault
+/// before it counts.
 fn add_exposure(window: &mut LossWindow, faults: &[FaultRecord]) {
     let last_ms = window.last_ack_ms;
     // Each as the time of its request and its id.

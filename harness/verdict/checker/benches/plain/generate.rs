@@ -13,6 +13,7 @@ use model::settings::{Acks, ProducerSettings, TopicSettings};
 
 pub const LOGS: u32 = 10;
 pub const PRODUCERS: u32 = 4;
+// The sessions of the live reader and of the final readers.
 const LIVE: u32 = 10;
 const FINAL: [u32; 2] = [20, 21];
 const SENDS_PER_MS: u64 = 10;
@@ -44,10 +45,11 @@ impl Random {
 struct Cluster {
     random: Random,
     now_ms: u64,
+    /// The number of records that are still to be sent.
     left: u64,
     sequences: [u64; PRODUCERS as usize],
     ends: [i64; LOGS as usize],
-    /// The sends of this millisecond, producer by producer.
+    /// The sends of this millisecond, producer by producer, each with its log and offset.
     sent: Vec<(RecordId, u32, i64)>,
 }
 
@@ -95,10 +97,12 @@ pub struct Generator {
     stage: Stage,
     encoder: Encoder,
     now_ns: u64,
+    /// The pending acknowledgements, by the millisecond in which they are due, modulo the length.
     acknowledgements: Vec<Vec<(RecordId, i64)>>,
     /// By log: records that were appended and not polled yet.
     waiting: Vec<Vec<(i64, Seen)>>,
-    /// Separate from the cluster's, whose draws the final reads repeat.
+    /// Draws the delays of acknowledgements. It is separate from the cluster's generator, whose
+    /// draws the final reads repeat.
     lateness: Random,
 }
 
@@ -121,14 +125,14 @@ impl Generator {
     }
 
     /// Appends a piece of the history to `out`. `false`: it was the last one.
-    pub fn piece(&mut self, bytes: usize, out: &mut Vec<u8>) -> bool {
+    pub fn append_piece(&mut self, bytes: usize, out: &mut Vec<u8>) -> bool {
         if self.now_ns == 0 {
-            self.opening(out);
+            self.append_opening(out);
         }
         while out.len() < bytes {
             match self.stage {
-                Stage::Load => self.load(out),
-                Stage::Final { reader, log } => self.final_reads(reader, log, out),
+                Stage::Load => self.step_load(out),
+                Stage::Final { reader, log } => self.step_final_reads(reader, log, out),
                 Stage::Done => {
                     self.encoder.flush_block(out);
                     return false;
@@ -144,7 +148,7 @@ impl Generator {
         self.encoder.append(&Time { mono_ns: self.now_ns, wall_ms }, event, out);
     }
 
-    fn opening(&mut self, out: &mut Vec<u8>) {
+    fn append_opening(&mut self, out: &mut Vec<u8>) {
         self.append(&Event::Run { run: 1, seed: 1, plan: "plain".into() }, out);
         let (topic, name, settings) = (TopicRef(0), "queue".to_string(), topic_settings());
         self.append(&Event::Topic { topic, name, topic_id: [1; 16], settings }, out);
@@ -164,12 +168,14 @@ impl Generator {
         self.append(&Event::Reader { reader, pass, what }, out);
     }
 
-    fn load(&mut self, out: &mut Vec<u8>) {
+    fn step_load(&mut self, out: &mut Vec<u8>) {
         self.cluster.step();
         let now_ms = self.cluster.now_ms;
         self.now_ns = now_ms * 1_000_000;
         let sent = std::mem::take(&mut self.cluster.sent);
-        for of_producer in sent.chunk_by(|previous, next| previous.0.session == next.0.session) {
+        for of_producer in
+            sent.chunk_by(|(previous, ..), (next, ..)| previous.session == next.session)
+        {
             for (id, log, _) in of_producer {
                 let intended_mono_ns = self.now_ns - 400_000;
                 let (id, log) = (*id, log_ref(*log));
@@ -188,18 +194,25 @@ impl Generator {
             self.append(&Event::Sent { id: *id, outcome, error: None }, out);
         }
         for (id, log, offset) in &sent {
-            self.hand_out(LIVE, *log, *offset, *id, out);
+            self.queue_for_poll(LIVE, *log, *offset, *id, out);
         }
         let drained = sent.is_empty() && self.acknowledgements.iter().all(Vec::is_empty);
         self.cluster.sent = sent;
         self.acknowledgements[due] = acknowledged;
         self.acknowledgements[due].clear();
         if drained {
-            self.end_of_load(out);
+            self.end_load(out);
         }
     }
 
-    fn hand_out(&mut self, reader: u32, log: u32, offset: i64, id: RecordId, out: &mut Vec<u8>) {
+    fn queue_for_poll(
+        &mut self,
+        reader: u32,
+        log: u32,
+        offset: i64,
+        id: RecordId,
+        out: &mut Vec<u8>,
+    ) {
         let waiting = &mut self.waiting[log as usize];
         waiting.push((offset, Seen::Record(id)));
         if waiting.len() >= POLL_RECORDS {
@@ -219,7 +232,7 @@ impl Generator {
         self.waiting[log as usize] = records;
     }
 
-    fn end_of_load(&mut self, out: &mut Vec<u8>) {
+    fn end_load(&mut self, out: &mut Vec<u8>) {
         for log in 0..LOGS {
             self.poll(LIVE, log, out);
             let (start, end) = (self.shape.first_offset, self.cluster.ends[log as usize]);
@@ -235,12 +248,13 @@ impl Generator {
         self.stage = Stage::Final { reader, log: 0 };
     }
 
-    fn final_reads(&mut self, reader: usize, only: u32, out: &mut Vec<u8>) {
+    /// Reads the records of one more millisecond. With `log_by_log`, it reads only the log `only`.
+    fn step_final_reads(&mut self, reader: usize, only: u32, out: &mut Vec<u8>) {
         self.cluster.step();
         let sent = std::mem::take(&mut self.cluster.sent);
         for (id, log, offset) in &sent {
             if !self.shape.log_by_log || *log == only {
-                self.hand_out(FINAL[reader], *log, *offset, *id, out);
+                self.queue_for_poll(FINAL[reader], *log, *offset, *id, out);
             }
         }
         let ended = sent.is_empty();

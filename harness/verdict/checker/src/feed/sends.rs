@@ -2,13 +2,13 @@
 
 use crate::*;
 
-/// Between two entries of [`LogFacts::replicated_ms`].
+/// The least time between two entries of [`LogFacts::replicated_ms`].
 const SAMPLE_INTERVAL_MS: u64 = 1_000;
 
 impl Checker {
-    pub(crate) fn send(&mut self, id: RecordId, log: LogRef) {
-        let index = self.log(log);
-        let slot = self.records.slot(id);
+    pub(crate) fn feed_send(&mut self, id: RecordId, log: LogRef) {
+        let index = self.ensure_log(log);
+        let slot = self.records.ensure_slot(id);
         let record = self.records.get_mut(slot);
         if record.is_sent() {
             self.repeated_events += 1;
@@ -28,21 +28,21 @@ impl Checker {
         record.sent_ms = self.now_ms;
         record.set_sent();
         self.logs[index as usize].sent += 1;
-        self.logs[index as usize].in_flight.sent(self.now_ms);
+        self.logs[index as usize].in_flight.begin_send(self.now_ms);
         if self.transactions.has_sessions() {
-            self.transactions.sent(id.session, id.sequence);
+            self.transactions.add_send(id.session, id.sequence);
         }
     }
 
     /// Applies the outcome of a transaction to its records.
-    pub(crate) fn transaction_ended(&mut self, session: Session, number: u64, ending: Ending) {
-        let ended = self.transactions.ended(session, number, ending, self.now_ms);
+    pub(crate) fn end_transaction(&mut self, session: Session, number: u64, ending: Ending) {
+        let ended = self.transactions.end(session, number, ending, self.now_ms);
         let Some((ended, sequences)) = ended else {
             self.repeated_events += 1;
             return;
         };
         let (began_ns, now_ns) = (ended.began_ns, self.now_ns);
-        self.groups.transaction_ended(session, number, ending, began_ns, now_ns);
+        self.groups.end_transaction(session, number, ending, began_ns, now_ns);
         let send_state = match ending {
             Ending::Committed => SendState::Ok,
             Ending::Aborted => SendState::Fail,
@@ -50,27 +50,29 @@ impl Checker {
         };
         for sequence in sequences {
             let id = RecordId { session, sequence };
-            let slot = self.records.slot(id);
+            let slot = self.records.ensure_slot(id);
             if self.records.get(slot).send_state() == SendState::Open {
-                self.settle(id, slot, send_state);
+                self.set_outcome(id, slot, send_state);
             }
         }
     }
 
-    pub(crate) fn sent(&mut self, id: RecordId, outcome: Outcome) {
-        let slot = self.records.slot(id);
+    /// Applies the delivery report of a send.
+    pub(crate) fn feed_outcome(&mut self, id: RecordId, outcome: Outcome) {
+        let slot = self.records.ensure_slot(id);
         let record = self.records.get_mut(slot);
         if !record.is_sent() {
             self.sent_without_send += 1;
             return;
         }
+        // A send in a transaction gets its outcome when the transaction ends.
         if !self.transactions.is_empty()
             && self.transactions.index_of(id.session, id.sequence).is_some()
         {
             if let Outcome::Ok { offset: Some(offset) } = outcome {
                 self.logs[record.log as usize].deliveries.add(offset);
             }
-            self.delivered(slot, outcome);
+            self.store_offset(slot, outcome);
             return;
         }
         let send_state = match outcome {
@@ -86,24 +88,24 @@ impl Checker {
             if before == SendState::Ok || send_state != SendState::Ok {
                 return;
             }
-            self.count(id, before, -1);
+            self.adjust_counts(id, before, -1);
         }
-        self.settle(id, slot, send_state);
-        self.delivered(slot, outcome);
+        self.set_outcome(id, slot, send_state);
+        self.store_offset(slot, outcome);
     }
 
     /// Sets the outcome of a record.
-    fn settle(&mut self, id: RecordId, slot: Slot, send_state: SendState) {
+    fn set_outcome(&mut self, id: RecordId, slot: Slot, send_state: SendState) {
         let now_ms = self.now_ms;
         let record = self.records.get_mut(slot);
         let was_in_flight = record.send_state() == SendState::Open;
         record.set_send_state(send_state);
         record.done_ms = now_ms;
         let (log, sent_ms) = (record.log, u64::from(record.sent_ms));
-        self.count(id, send_state, 1);
+        self.adjust_counts(id, send_state, 1);
         let state = &mut self.logs[log as usize];
         if was_in_flight {
-            state.in_flight.answered(now_ms);
+            state.in_flight.end_send(now_ms);
         }
         state.unacknowledged += u64::from(send_state == SendState::Unacknowledged);
         if matches!(send_state, SendState::Ok | SendState::Unacknowledged) {
@@ -123,7 +125,7 @@ impl Checker {
     }
 
     /// Sets the acknowledged offset, if it was reported.
-    fn delivered(&mut self, slot: Slot, outcome: Outcome) {
+    fn store_offset(&mut self, slot: Slot, outcome: Outcome) {
         match outcome {
             Outcome::Ok { .. } if self.may_be_of_another_topic(slot) => {}
             Outcome::Ok { offset: Some(offset) } if offset >= 0 => {
@@ -134,14 +136,15 @@ impl Checker {
         }
     }
 
-    /// An acknowledgement after the deletion of a topic may be from the re-created one, so its
-    /// offset proves nothing.
+    /// Whether the record's topic was deleted. An acknowledgement may then be from the re-created
+    /// topic, so its offset proves nothing.
     fn may_be_of_another_topic(&self, slot: Slot) -> bool {
         let record = self.records.get(slot);
         record.is_carried_over() || self.is_deleted(self.logs[record.log as usize].log)
     }
 
-    fn count(&mut self, id: RecordId, send_state: SendState, by: i64) {
+    /// Adds `by` to the total count of an outcome, and to that of the record's producer.
+    fn adjust_counts(&mut self, id: RecordId, send_state: SendState, by: i64) {
         let add = |count: &mut u64| *count = count.saturating_add_signed(by);
         let producer = self.producers.get_mut(&id.session.0);
         let (total, own) = match send_state {

@@ -4,7 +4,7 @@
 use super::*;
 use model::finding::Evidence;
 
-/// The evidence of a record shows its reads at so many offsets beside the first.
+/// The most offsets, beside the first, at which the evidence of a record shows its reads.
 const OTHER_OFFSETS_MAX: usize = 4;
 
 /// One record with an anomaly.
@@ -19,33 +19,36 @@ pub(super) struct Row {
     pub(super) slot: Slot,
 }
 
+impl Row {
+    /// A row of a check that has only one class.
+    pub(super) fn new(log: u32, offset: Option<i64>, slot: Slot) -> Row {
+        Row { log, class: 0, offset, slot }
+    }
+}
+
 /// Sorts rows, and divides them into runs of neighbouring offsets of one log and class. Rows
 /// without an offset form one run per session.
 pub(super) fn fold(analysis: &FinalAnalysis, mut rows: Vec<Row>) -> Vec<Vec<Row>> {
-    rows.sort_unstable();
-    let mut runs: Vec<Vec<Row>> = Vec::new();
-    for row in rows {
-        let session = |row: &Row| analysis.checker.records.id(row.slot).session;
-        let goes_on = runs.last().and_then(|run| run.last()).is_some_and(|last| {
-            last.log == row.log
-                && last.class == row.class
-                && match (last.offset, row.offset) {
-                    (Some(before), Some(now)) => now - before <= 1,
-                    (None, None) => session(last) == session(&row),
-                    _ => false,
-                }
-        });
-        match runs.last_mut() {
-            Some(run) if goes_on => run.push(row),
-            _ => runs.push(vec![row]),
+    let session = |row: &Row| analysis.checker.records.id(row.slot).session;
+    let is_same_run = |last: &Row, next: &Row| {
+        if last.log != next.log || last.class != next.class {
+            return false;
         }
-    }
-    runs
+        match (last.offset, next.offset) {
+            (Some(last_offset), Some(next_offset)) => next_offset - last_offset <= 1,
+            (None, None) => session(last) == session(next),
+            _ => false,
+        }
+    };
+    rows.sort_unstable();
+    rows.chunk_by(is_same_run).map(<[Row]>::to_vec).collect()
 }
 
 /// The offsets of a run in words. It must not be empty.
 pub(super) fn offsets_of(run: &[Row]) -> String {
-    prose::offsets(run[0].offset.unwrap_or(-1), run[run.len() - 1].offset.unwrap_or(-1))
+    let first = run[0].offset.unwrap_or(UNKNOWN_OFFSET);
+    let last = run[run.len() - 1].offset.unwrap_or(UNKNOWN_OFFSET);
+    prose::offsets(first, last)
 }
 
 impl FinalAnalysis<'_> {
@@ -54,14 +57,14 @@ impl FinalAnalysis<'_> {
         let checker = self.checker;
         let first = run[0];
         let state = &checker.logs[first.log as usize];
-        let acks = || {
+        let ack_times_ms = || {
             let done = |row: &Row| {
                 let record = checker.records.get(row.slot);
                 (record.send_state() == SendState::Ok).then_some(u64::from(record.done_ms))
             };
             run.iter().filter_map(done)
         };
-        let sent = || {
+        let send_times_ms = || {
             let records = run.iter().map(|row| checker.records.get(row.slot));
             records.filter(|record| record.is_sent()).map(|record| u64::from(record.sent_ms))
         };
@@ -80,9 +83,9 @@ impl FinalAnalysis<'_> {
             last_offset: run.iter().filter_map(|row| row.offset).max(),
             ids: run.iter().take(ids_max).map(|row| checker.records.id(row.slot)).collect(),
             outcome: Some(self.outcome(first.slot).into()),
-            first_ack_ms: acks().min(),
-            last_ack_ms: acks().max(),
-            last_sent_ms: if first.offset.is_none() { sent().max() } else { None },
+            first_ack_ms: ack_times_ms().min(),
+            last_ack_ms: ack_times_ms().max(),
+            last_sent_ms: if first.offset.is_none() { send_times_ms().max() } else { None },
             because,
             evidence,
         }
@@ -104,7 +107,7 @@ impl FinalAnalysis<'_> {
         let record = records.get(slot);
         let id = records.id(slot);
         let mut evidence = Vec::new();
-        let mut say = |at_ms: u32, what: &str, session: Session, offset: Option<i64>| {
+        let mut add = |at_ms: u32, what: &str, session: Session, offset: Option<i64>| {
             let what = what.to_owned();
             let (at_ms, session) = (u64::from(at_ms), session.0);
             evidence.push(Evidence {
@@ -118,22 +121,22 @@ impl FinalAnalysis<'_> {
             });
         };
         if record.is_sent() {
-            say(record.sent_ms, "send", id.session, None);
+            add(record.sent_ms, "send", id.session, None);
         }
         if record.send_state() != SendState::Open {
             let offset = records.acknowledged_offset(slot);
-            say(record.done_ms, send_state_name(record.send_state()), id.session, offset);
+            add(record.done_ms, send_state_name(record.send_state()), id.session, offset);
         }
         if record.is_read() {
             let reader = self.checker.passes.reader_of(record.first_pass);
-            say(record.read_ms, "polled", reader, Some(record.offset));
+            add(record.read_ms, "polled", reader, Some(record.offset));
             let reads = records
                 .multiple_offsets(slot)
                 .map_or(&[][..], |multiple_offsets| &multiple_offsets.reads);
             let at_other_offsets = reads.iter().filter(|read| read.offset != record.offset);
             for read in at_other_offsets.take(OTHER_OFFSETS_MAX) {
                 let reader = self.checker.passes.reader_of(read.pass);
-                say(read.at_ms, "polled", reader, Some(read.offset));
+                add(read.at_ms, "polled", reader, Some(read.offset));
             }
         }
         evidence.sort_by_key(|step| step.at_ms);

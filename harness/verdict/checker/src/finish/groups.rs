@@ -4,6 +4,8 @@
 //! A record is processed if a member recorded that, or, for groups that copy in transactions, if an
 //! output made from it is visible. Records that are missing from the final reads are reported as
 //! lost, and not here.
+//!
+//! A *row* is one affected record, and a *run* is the rows of one finding (see `fold`).
 
 use super::fold::{Row, offsets_of};
 use super::*;
@@ -17,43 +19,46 @@ impl FinalAnalysis<'_> {
     /// The result for one kind; `None`: another part checks it, or the history lacks the necessary
     /// events.
     pub(super) fn group_answer(&self, kind: Kind) -> Option<Answer> {
-        let each = |find: &dyn Fn(&Group) -> Answer| {
-            let mut all = Answer::default();
-            for group in &self.checker.groups.list {
-                let answer = find(group);
-                all.count += answer.count;
-                // The judge needs it: what a group guarantees depends on when it commits.
-                let outcome = || Some(group.commits.as_str().to_owned());
-                let findings = answer.findings.into_iter();
-                all.findings
-                    .extend(findings.map(|finding| Finding { outcome: outcome(), ..finding }));
-            }
-            all
-        };
         let groups = &self.checker.groups;
         Some(match kind {
-            Kind::Skipped => each(&|group| self.skipped(group)),
-            Kind::Repeated => each(&|group| self.repeated(group)),
+            Kind::Skipped => self.each_group(|group| self.skipped(group)),
+            Kind::Repeated => self.each_group(|group| self.repeated(group)),
             Kind::WrongState if !groups.has_state => return None,
-            Kind::WrongState => {
-                Answer { unknown: self.untested_state(), ..each(&|group| self.wrong_state(group)) }
-            }
+            Kind::WrongState => Answer {
+                unknown: self.why_state_untested(),
+                ..self.each_group(|group| self.wrong_state(group))
+            },
             Kind::LostCommit => Answer {
-                unknown: self.unverified_commits(),
-                ..each(&|group| self.backward(kind, group, |log| &log.lost))
+                unknown: self.why_commits_unverified(),
+                ..self.each_group(|group| self.backward_commits(kind, group, |log| &log.lost))
             },
             Kind::CommitRegression => {
-                each(&|group| self.backward(kind, group, |log| &log.regressed))
+                self.each_group(|group| self.backward_commits(kind, group, |log| &log.regressed))
             }
             // Only clients that expose generations record assignments.
             Kind::DoubleOwner if !groups.has_generations => return None,
-            Kind::DoubleOwner => each(&|group| self.double_owners(group)),
+            Kind::DoubleOwner => self.each_group(|group| self.double_owners(group)),
             _ => return None,
         })
     }
 
+    /// Combines the answers that `find` gives for each group.
+    fn each_group(&self, find: impl Fn(&Group) -> Answer) -> Answer {
+        let mut all = Answer::default();
+        for group in &self.checker.groups.list {
+            let answer = find(group);
+            all.count += answer.count;
+            for mut finding in answer.findings {
+                // The judge needs to know when the group commits: its guarantees depend on that.
+                finding.outcome = Some(group.commits.as_str().to_owned());
+                all.findings.push(finding);
+            }
+        }
+        all
+    }
+
     /// Why the history does not show whether all acknowledged commits were kept; `None`: it does.
-    fn unverified_commits(&self) -> Option<String> {
+    fn why_commits_unverified(&self) -> Option<String> {
         let logs = || self.checker.groups.list.iter().flat_map(|group| &group.logs);
         if logs().all(|(_, state)| state.is_verified.is_none()) {
             return Some("no commit of offsets was acknowledged".into());
@@ -66,7 +71,7 @@ impl FinalAnalysis<'_> {
     }
 
     /// Why no fault can have affected the state of a group; `None`: one can.
-    fn untested_state(&self) -> Option<String> {
+    fn why_state_untested(&self) -> Option<String> {
         let healed_ms = self.faults_ended_ms();
         let logs = self.checker.groups.list.iter().flat_map(|group| group.logs.values());
         let mut outputs = logs.flat_map(|log| &log.copies).map(|copied| Slot(copied.output));
@@ -79,19 +84,18 @@ impl FinalAnalysis<'_> {
 
     /// The committed records in a range of a log, except lost and removed ones.
     pub(super) fn surviving(&self, log: u32, from: i64, to: i64) -> impl Iterator<Item = Row> {
-        self.checker.logs[log as usize].table.range(&self.checker.offsets, from, to).filter_map(
-            move |(offset, at)| {
-                let slot = Slot(at);
-                let survives = at != FOREIGN
-                    && self.remains(&self.checker.records.get(slot), offset)
-                    && !self.is_uncommitted(slot);
-                survives.then_some(Row { log, class: 0, offset: Some(offset), slot })
-            },
-        )
+        let table = &self.checker.logs[log as usize].table;
+        table.range(&self.checker.offsets, from, to).filter_map(move |(offset, occupant)| {
+            let slot = Slot(occupant);
+            let survives = occupant != FOREIGN
+                && self.remains(&self.checker.records.get(slot), offset)
+                && !self.is_uncommitted(slot);
+            survives.then_some(Row::new(log, Some(offset), slot))
+        })
     }
 
-    /// The number of outputs made from each input that `counts`, by the input's offset.
-    fn copies(&self, log: &GroupLog, counts: impl Fn(Slot) -> bool) -> BTreeMap<i64, u64> {
+    /// By the offset of an input: the number of its outputs for which `counts` is true.
+    fn count_copies(&self, log: &GroupLog, counts: impl Fn(Slot) -> bool) -> BTreeMap<i64, u64> {
         let mut copies = BTreeMap::new();
         for copied in log.copies.iter().filter(|copied| counts(Slot(copied.output))) {
             *copies.entry(copied.offset).or_insert(0) += 1;
@@ -119,9 +123,9 @@ impl FinalAnalysis<'_> {
         let mut rows = Vec::new();
         for (log, state) in &group.logs {
             let (Some(from), Some(to)) = (state.polled_from, state.committed) else { continue };
-            let copies = self.copies(state, |output| self.may_be_written(output));
+            let copies = self.count_copies(state, |output| self.may_be_written(output));
             let is_done = |row: &Row| {
-                let offset = row.offset.unwrap_or(-1);
+                let offset = row.offset.unwrap_or(UNKNOWN_OFFSET);
                 match group.commits {
                     Commits::InTransaction => copies.contains_key(&offset),
                     _ => state.processed.contains(offset),
@@ -131,7 +135,7 @@ impl FinalAnalysis<'_> {
         }
         self.answer(Kind::Skipped, rows, |run| {
             let count = run.len() as u64;
-            let to = group.logs[&run[0].log].committed.unwrap_or(-1);
+            let to = group.logs[&run[0].log].committed.unwrap_or(UNKNOWN_OFFSET);
             format!(
                 "Group {} never processed {} of {} ({}), and committed offset {}, \
                  so it will not read {} again.",
@@ -149,9 +153,10 @@ impl FinalAnalysis<'_> {
         let mut rows = Vec::new();
         for (log, state) in &group.logs {
             if group.commits == Commits::InTransaction {
-                let copies = self.copies(state, |output| self.is_visible(output));
+                let copies = self.count_copies(state, |output| self.is_visible(output));
                 let twice = |row: &Row| {
-                    copies.get(&row.offset.unwrap_or(-1)).is_some_and(|count| *count > 1)
+                    let input = row.offset.unwrap_or(UNKNOWN_OFFSET);
+                    copies.get(&input).is_some_and(|count| *count > 1)
                 };
                 if let Some((first, _)) = copies.first_key_value()
                     && let Some((last, _)) = copies.last_key_value()
@@ -187,12 +192,13 @@ impl FinalAnalysis<'_> {
         })
     }
 
-    /// Each committed transaction adds its inputs to the count, and no other one does. So the
-    /// counts of the committed outputs of a log are 1, 2, 3 and so on, whichever inputs were
-    /// skipped or repeated.
+    /// Checks the state of a group that counts its inputs. Each committed transaction adds its
+    /// inputs to the count, and no other one does. So the counts of the committed outputs of a log
+    /// are 1, 2, 3 and so on, whichever inputs were skipped or repeated.
     fn wrong_state(&self, group: &Group) -> Answer {
         let mut answer = Answer::default();
         for (log, state) in &group.logs {
+            // The range in which the next count must be. Indeterminate transactions widen it.
             let (mut least, mut most) = (1, 1);
             for copied in &state.copies {
                 let (Some(count), output) = (copied.count, Slot(copied.output)) else { continue };
@@ -242,11 +248,11 @@ impl FinalAnalysis<'_> {
             number(actual),
             number(expected),
         );
-        let (at, evidence) = (Some(copied.offset), self.evidence(Slot(copied.output)));
-        self.bare_finding(Kind::WrongState, log, at, at, because, evidence)
+        let (input, evidence) = (Some(copied.offset), self.evidence(Slot(copied.output)));
+        self.bare_finding(Kind::WrongState, log, input, input, because, evidence)
     }
 
-    fn backward(
+    fn backward_commits(
         &self,
         kind: Kind,
         group: &Group,
@@ -264,17 +270,17 @@ impl FinalAnalysis<'_> {
         answer
     }
 
-    fn backward_finding(&self, kind: Kind, group: &Group, log: u32, found: &Backward) -> Finding {
-        let Backward { before, found: now, by, at_ns } = *found;
+    fn backward_finding(&self, kind: Kind, group: &Group, log: u32, moved: &Backward) -> Finding {
+        let Backward { before, found, by, at_ns } = *moved;
         let name = self.name_of(log);
         let ms = |ns: u64| u32::try_from(ns / 1_000_000).unwrap_or(u32::MAX);
         let acknowledged = before.ended_ns.unwrap_or(before.began_ns);
-        let now_in_words =
-            now.map_or("no offset".to_owned(), |now| format!("offset {}", offset(now)));
+        let found_in_words =
+            found.map_or("no offset".to_owned(), |found| format!("offset {}", offset(found)));
         let because = match by {
             Some(by) => format!(
                 "Group {} committed offset {} of {name} (acknowledged {}, session {}). A later \
-                 commit, of session {}, moved it back to {now_in_words} {}, \
+                 commit, of session {}, moved it back to {found_in_words} {}, \
                  although the group had not been reset.",
                 group.name,
                 offset(before.offset),
@@ -285,7 +291,8 @@ impl FinalAnalysis<'_> {
             ),
             None => format!(
                 "Group {} committed offset {} of {name} (acknowledged {}, session {}). \
-                 Its coordinator later returned {now_in_words}, and no other commit explains that.",
+                 Its coordinator later returned {found_in_words}, and no other commit explains \
+                 that.",
                 group.name,
                 offset(before.offset),
                 at(ms(acknowledged)),
@@ -306,10 +313,10 @@ impl FinalAnalysis<'_> {
             step(acknowledged, "ok", before.reader, Some(before.offset)),
         ];
         evidence.push(match by {
-            Some(by) => step(by.began_ns, "commit", by.reader, now),
-            None => step(at_ns, "committed offset", before.reader, now),
+            Some(by) => step(by.began_ns, "commit", by.reader, found),
+            None => step(at_ns, "committed offset", before.reader, found),
         });
-        self.bare_finding(kind, log, Some(before.offset), now, because, evidence)
+        self.bare_finding(kind, log, Some(before.offset), found, because, evidence)
     }
 
     fn double_owners(&self, group: &Group) -> Answer {

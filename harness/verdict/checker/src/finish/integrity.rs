@@ -1,12 +1,20 @@
 //! The kinds `duplicate`, `inconsistent-offsets`, `resurrected`, `corrupted` and `phantom`.
+//!
+//! A *row* is one affected record, and a *run* is the rows of one finding (see `fold`).
 
 use super::fold::{Row, fold};
 use super::*;
 use crate::prose::{at, between, count_of, offset, them, were};
 use model::text::number;
 
+/// The most offsets that the text of a duplicate names.
+const OFFSETS_SHOWN_MAX: usize = 6;
+/// The most records that the text of a conflict at one offset names.
+const RECORDS_SHOWN_MAX: usize = 4;
+
 impl FinalAnalysis<'_> {
     pub(super) fn duplicates(&self, mut rows: Vec<Row>) -> Answer {
+        // Duplicates that a new producer epoch explains get findings of their own.
         for row in &mut rows {
             row.class = u8::from(self.epoch_between(row).is_some());
         }
@@ -35,7 +43,7 @@ impl FinalAnalysis<'_> {
 
     fn describe_duplicate(&self, run: &[Row]) -> String {
         let id = self.checker.records.id(run[0].slot);
-        let offsets = self.offsets_of(run[0].slot).into_iter().take(6).map(offset);
+        let offsets = self.offsets_of(run[0].slot).into_iter().take(OFFSETS_SHOWN_MAX).map(offset);
         let offsets: Vec<String> = offsets.collect();
         format!(
             "{} of {} {} read at more than one offset: sequence {} of session {} is at offsets {}.",
@@ -56,8 +64,9 @@ impl FinalAnalysis<'_> {
         offsets
     }
 
-    /// The producer epoch that began between each two neighbouring offsets of a record, so that the
-    /// broker could not detect the duplicates; `None`: it could detect at least one.
+    /// The broker cannot detect a duplicate across producer epochs. If the producer began an epoch
+    /// between every two neighbouring copies of a record, returns the one before the last copy.
+    /// `None`: the broker could have detected at least one duplicate.
     fn epoch_between(&self, row: &Row) -> Option<&ProducerEpoch> {
         let state = &self.checker.logs[row.log as usize];
         let session = self.checker.records.id(row.slot).session;
@@ -79,7 +88,7 @@ impl FinalAnalysis<'_> {
     pub(super) fn inconsistent_offsets(&self, rows: Vec<Row>) -> Answer {
         let mut answer = self.acknowledged_elsewhere(rows);
         for index in 0..self.checker.logs.len() {
-            self.conflicts_of(index, &mut answer);
+            self.add_conflicts(index, &mut answer);
         }
         answer
     }
@@ -98,7 +107,7 @@ impl FinalAnalysis<'_> {
                 them(run.len() as u64),
                 number(id.sequence),
                 id.session.0,
-                offset(records.acknowledged_offset(run[0].slot).unwrap_or(-1)),
+                offset(records.acknowledged_offset(run[0].slot).unwrap_or(UNKNOWN_OFFSET)),
                 offset(record.offset),
             )
         })
@@ -106,17 +115,16 @@ impl FinalAnalysis<'_> {
 
     /// Finds offsets at which readers saw different records. If the complete final reads agree on a
     /// record, the others were overwritten after a truncation, and are reported as lost.
-    fn conflicts_of(&self, index: usize, answer: &mut Answer) {
+    fn add_conflicts(&self, index: usize, answer: &mut Answer) {
         let checker = self.checker;
         let state = &checker.logs[index];
         let finally_read = self.covered[index].is_ok();
-        let counts = |seen: &[Conflict]| {
-            if !finally_read {
-                return true;
-            }
-            seen.iter().filter(|conflict| conflict.finals != 0).count() > 1
+        let is_anomaly = |seen: &[Conflict]| {
+            let in_final_reads = seen.iter().filter(|conflict| conflict.finals != 0);
+            !finally_read || in_final_reads.count() > 1
         };
-        let mut offsets = state.table.conflicts.iter().filter(|(_, seen)| counts(seen)).peekable();
+        let mut offsets =
+            state.table.conflicts.iter().filter(|(_, seen)| is_anomaly(seen)).peekable();
         while let Some((first, seen)) = offsets.next() {
             let mut last = *first;
             let mut rows: Vec<Row> = self.rows_at(index, *first, seen);
@@ -139,12 +147,8 @@ impl FinalAnalysis<'_> {
 
     fn rows_at(&self, index: usize, offset: i64, seen: &[Conflict]) -> Vec<Row> {
         let ours = seen.iter().filter(|conflict| conflict.occupant != FOREIGN);
-        let row = |conflict: &Conflict| Row {
-            log: index as u32,
-            class: 0,
-            offset: Some(offset),
-            slot: Slot(conflict.occupant),
-        };
+        let row =
+            |conflict: &Conflict| Row::new(index as u32, Some(offset), Slot(conflict.occupant));
         ours.map(row).collect()
     }
 
@@ -160,7 +164,7 @@ impl FinalAnalysis<'_> {
             let reader = self.checker.passes.reader_of(conflict.pass).0;
             format!("{what} (reader session {reader}, {})", at(conflict.at_ms))
         };
-        let seen: Vec<String> = seen.iter().take(4).map(describe).collect();
+        let seen: Vec<String> = seen.iter().take(RECORDS_SHOWN_MAX).map(describe).collect();
         let mut text = format!(
             "Readers saw different records at {} of {}: at offset {}, {}.",
             count_of((last - first) as u64 + 1, "offset"),
@@ -197,8 +201,9 @@ impl FinalAnalysis<'_> {
     pub(super) fn corrupted(&self) -> Answer {
         let mut answer = Answer::default();
         for state in &self.checker.logs {
-            self.sightings(Kind::Corrupted, state, state.corrupted.iter(), &mut answer, |run| {
+            self.add_sightings(Kind::Corrupted, state, state.corrupted.iter(), &mut answer, |run| {
                 let (first, seen) = run[0];
+                let (_, last_seen) = run[run.len() - 1];
                 format!(
                     "{} of {} {} read with another key, headers, value, checksum or timestamp than \
                      {} sent with: at offset {}, stamped as sequence {} of session {} ({}).",
@@ -209,7 +214,7 @@ impl FinalAnalysis<'_> {
                     offset(first),
                     number(seen.id.sequence),
                     seen.id.session.0,
-                    between(seen.at_ms, run[run.len() - 1].1.at_ms),
+                    between(seen.at_ms, last_seen.at_ms),
                 )
             });
         }
@@ -219,26 +224,26 @@ impl FinalAnalysis<'_> {
     /// Records with this run's stamp in logs that they were not sent to.
     pub(super) fn phantoms(&self, unsent: Vec<BTreeMap<i64, Sighting>>) -> Answer {
         let mut answer = Answer::default();
-        let cut = self.checker.facts.cut.as_deref();
+        let why_truncated = self.checker.facts.cut.as_deref();
         let mut unmatched = 0;
         for (state, mut unsent) in self.checker.logs.iter().zip(unsent) {
             unsent.extend(state.phantoms.iter().map(|(offset, seen)| (*offset, *seen)));
             // If the history is truncated, their sends may be in the missing part.
-            if cut.is_some() {
+            if why_truncated.is_some() {
                 let before = unsent.len();
                 let known = |seen: &Sighting| self.checker.records.is_sent(seen.id);
                 unsent.retain(|_, seen| seen.sent_to.is_some() || known(seen));
                 unmatched += (before - unsent.len()) as u64;
             }
-            self.sightings(Kind::Phantom, state, unsent.iter(), &mut answer, |run| {
+            self.add_sightings(Kind::Phantom, state, unsent.iter(), &mut answer, |run| {
                 let (first, seen) = run[0];
-                let whence = match seen.sent_to {
+                let origin = match seen.sent_to {
                     Some(log) => format!("it was sent to {}", self.checker.log_name(log)),
                     None => "no client sent it there".to_string(),
                 };
                 format!(
                     "{} with this run's stamp {} read from {} without having been sent to it: \
-                     at offset {}, sequence {} of session {} ({whence}).",
+                     at offset {}, sequence {} of session {} ({origin}).",
                     count_of(run.len() as u64, "record"),
                     were(run.len() as u64),
                     self.checker.log_name(state.log),
@@ -253,13 +258,14 @@ impl FinalAnalysis<'_> {
                 "{} {} read whose sends are not in the history, which is truncated: {}",
                 count_of(unmatched, "record"),
                 were(unmatched),
-                cut.unwrap_or_default()
+                why_truncated.unwrap_or_default()
             ));
         }
         answer
     }
 
-    fn sightings<'s>(
+    /// Counts the sightings, and adds a finding for each run of them at consecutive offsets.
+    fn add_sightings<'s>(
         &self,
         kind: Kind,
         state: &LogState,

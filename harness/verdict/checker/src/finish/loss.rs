@@ -4,6 +4,8 @@
 //! neither retention nor compaction nor a requested removal explains that. If the final reads are
 //! incomplete, it is lost only if a reader passed its offset after it had been sent, and no reader
 //! received it; otherwise it is unseen.
+//!
+//! A *row* is one affected record, and a *run* is the rows of one finding (see `fold`).
 
 use super::fold::Row;
 use super::removal::Removal;
@@ -24,7 +26,7 @@ pub(super) struct Losses {
 
 /// Records that the final reads lack, or that were not read at all.
 #[derive(Default)]
-pub(super) struct Rows {
+pub(super) struct LossRows {
     lost: Vec<Row>,
     unseen: Vec<Row>,
     read_then_lost: Vec<Row>,
@@ -40,19 +42,21 @@ pub(super) struct Rows {
     /// Those among the removed ones that no reader had received.
     pub(super) removed_unread: u64,
     /// Acknowledged and missing, and the history does not show whether they were removed.
-    pub(super) perhaps: u64,
-    perhaps_because: &'static str,
+    pub(super) undecided: u64,
+    undecided_because: &'static str,
 }
 
 /// Whether the records are acknowledged at the same time, and `next` is at the offset after `last`,
 /// or both have none.
 fn follows(last: &LostRecords, next: &LostRecords) -> bool {
     let end = last.first_offset.map(|first| first.saturating_add_unsigned(last.count));
-    (last.log, last.acknowledged_ms, last.acks, end)
-        == (next.log, next.acknowledged_ms, next.acks, next.first_offset)
+    last.log == next.log
+        && last.acknowledged_ms == next.acknowledged_ms
+        && last.acks == next.acks
+        && end == next.first_offset
 }
 
-/// Separates records with different outcomes and acks into different findings.
+/// A distinct number for each combination of outcome and acks, so that they get separate findings.
 fn class_of(send_state: SendState, acks: Option<Acks>) -> u8 {
     let acks = match acks {
         None => 0,
@@ -70,23 +74,24 @@ fn class_of(send_state: SendState, acks: Option<Acks>) -> u8 {
 }
 
 impl FinalAnalysis<'_> {
-    pub(super) fn losses(&self, mut rows: Rows) -> Losses {
-        self.passed_over(&mut rows);
+    pub(super) fn losses(&self, mut rows: LossRows) -> Losses {
+        self.classify_not_looked_for(&mut rows);
         let mut records = self.lost_records(&mut rows.lost);
         records.extend(self.lost_records(&mut rows.unacknowledged));
         let mut lost = self.answer(Kind::LostWrite, rows.lost, |run| self.lost_because(run));
-        if rows.perhaps > 0 {
+        if rows.undecided > 0 {
             lost.unknown = Some(format!(
                 "{} {} missing, and the history does not show whether {} lost: {}",
-                count_of(rows.perhaps, "acknowledged record"),
-                are(rows.perhaps),
-                if rows.perhaps == 1 { "it is" } else { "they are" },
-                rows.perhaps_because
+                count_of(rows.undecided, "acknowledged record"),
+                are(rows.undecided),
+                if rows.undecided == 1 { "it is" } else { "they are" },
+                rows.undecided_because
             ));
         }
         let unseen = self.answer(Kind::Unseen, rows.unseen, |run| self.unseen_because(run));
-        let read_then_lost =
-            self.answer(Kind::ReadThenLost, rows.read_then_lost, |run| self.read_because(run));
+        let read_then_lost = self.answer(Kind::ReadThenLost, rows.read_then_lost, |run| {
+            self.read_then_lost_because(run)
+        });
         Losses { records, lost, unseen, read_then_lost }
     }
 
@@ -120,7 +125,7 @@ impl FinalAnalysis<'_> {
         slot: Slot,
         record: &records::Record,
         seen: Option<bool>,
-        rows: &mut Rows,
+        rows: &mut LossRows,
     ) {
         if seen == Some(true) {
             return;
@@ -132,7 +137,7 @@ impl FinalAnalysis<'_> {
             return;
         }
         let deleted_ms = checker.deleted_ms(log);
-        let seen = if deleted_ms.is_some() { Some(false) } else { seen };
+        let is_missing = seen == Some(false) || deleted_ms.is_some();
         let offset = checker.records.acknowledged_offset(slot);
         let offset = offset.or_else(|| record.is_read().then_some(record.offset));
         let class = class_of(record.send_state(), checker.acks_of(checker.records.id(slot)));
@@ -140,40 +145,44 @@ impl FinalAnalysis<'_> {
         let acknowledged =
             record.send_state() == SendState::Ok || self.must_have_committed(slot, record);
         let unacknowledged = record.send_state() == SendState::Unacknowledged;
-        match seen {
-            Some(true) => {}
-            None if acknowledged && !record.is_read() => rows.not_looked_for.push(row),
-            None => {}
-            Some(false) if !acknowledged && !unacknowledged && !record.is_read() => {}
-            Some(false) => match self.removal(slot, record, offset) {
-                Removal::Explained if acknowledged => {
-                    rows.removed += 1;
-                    rows.removed_unread += u64::from(!record.is_read());
-                    let meanwhile =
-                        deleted_ms.is_some_and(|at_ms| u64::from(record.done_ms) >= at_ms);
-                    rows.in_either_topic += u64::from(meanwhile && checker.was_recreated(log));
+        if !is_missing {
+            if acknowledged && !record.is_read() {
+                rows.not_looked_for.push(row);
+            }
+            return;
+        }
+        // The record may never have been written.
+        if !acknowledged && !unacknowledged && !record.is_read() {
+            return;
+        }
+        match self.removal(slot, record, offset) {
+            Removal::Explained if acknowledged => {
+                rows.removed += 1;
+                rows.removed_unread += u64::from(!record.is_read());
+                let after_deletion =
+                    deleted_ms.is_some_and(|at_ms| u64::from(record.done_ms) >= at_ms);
+                rows.in_either_topic += u64::from(after_deletion && checker.was_recreated(log));
+            }
+            Removal::Explained => {}
+            Removal::Perhaps(because) => {
+                rows.undecided += u64::from(acknowledged);
+                rows.undecided_because = because;
+            }
+            Removal::Unexplained => {
+                if acknowledged {
+                    rows.lost.push(row);
+                } else if unacknowledged {
+                    rows.unacknowledged.push(row);
                 }
-                Removal::Explained => {}
-                Removal::Perhaps(because) => {
-                    rows.perhaps += u64::from(acknowledged);
-                    rows.perhaps_because = because;
+                if record.is_read() {
+                    rows.read_then_lost.push(row);
                 }
-                Removal::Unexplained => {
-                    if acknowledged {
-                        rows.lost.push(row);
-                    } else if unacknowledged {
-                        rows.unacknowledged.push(row);
-                    }
-                    if record.is_read() {
-                        rows.read_then_lost.push(row);
-                    }
-                }
-            },
+            }
         }
     }
 
     /// Divides the unread records of logs with incomplete final reads into lost and unseen ones.
-    fn passed_over(&self, rows: &mut Rows) {
+    fn classify_not_looked_for(&self, rows: &mut LossRows) {
         let mut candidates = std::mem::take(&mut rows.not_looked_for);
         candidates.sort_unstable_by_key(|row| (row.log, row.offset, row.slot));
         for log_rows in candidates.chunk_by(|previous, next| previous.log == next.log) {
@@ -181,7 +190,7 @@ impl FinalAnalysis<'_> {
             let mut gaps: Vec<&Gap> = state.gaps.iter().filter(|gap| !gap.from_start).collect();
             gaps.sort_unstable_by_key(|gap| gap.from);
             let mut gaps = gaps.into_iter().peekable();
-            // Gaps that contain the current offset, latest first.
+            // The time and the end of the gaps that contain the current offset, latest first.
             let mut open: BinaryHeap<(u32, i64)> = BinaryHeap::new();
             for row in log_rows {
                 // Without an offset, or in a compacted log, it is unknown whether a reader skipped
@@ -198,14 +207,14 @@ impl FinalAnalysis<'_> {
                     open.pop();
                 }
                 let sent_ms = self.checker.records.get(row.slot).sent_ms;
-                let gap_after = open.peek().is_some_and(|(at_ms, _)| *at_ms > sent_ms);
+                let skipped_after_send = open.peek().is_some_and(|(at_ms, _)| *at_ms > sent_ms);
                 // A reader received another record at this offset.
                 let other =
                     self.checker.seen_at(state, offset).filter(|occupant| *occupant != FOREIGN);
-                let other_after = other.is_some_and(|occupant| {
+                let replaced_after_send = other.is_some_and(|occupant| {
                     self.checker.records.get(Slot(occupant)).read_ms > sent_ms
                 });
-                if gap_after || other_after {
+                if skipped_after_send || replaced_after_send {
                     rows.lost.push(*row);
                 } else {
                     rows.unseen.push(*row);
@@ -244,7 +253,7 @@ impl FinalAnalysis<'_> {
                     bounds.leader_epoch,
                     them(count)
                 );
-                self.say_bounds(run, bounds, &mut text);
+                self.append_bounds(run, bounds, &mut text);
             }
             (Err(_), _) if checker.is_deleted(state.log) => {
                 text += &format!(
@@ -263,7 +272,7 @@ impl FinalAnalysis<'_> {
             }
             (Ok(_), None) => text += "After healing, no broker knows this partition.",
         }
-        self.say_overwritten(run, &mut text);
+        self.append_overwritten(run, &mut text);
         let read = run.iter().filter(|row| checker.records.get(row.slot).is_read()).count() as u64;
         if read > 0 {
             text += &format!(" {} of them had been read before (read-then-lost).", number(read));
@@ -271,7 +280,7 @@ impl FinalAnalysis<'_> {
         text
     }
 
-    fn say_bounds(&self, run: &[Row], bounds: Bounds, text: &mut String) {
+    fn append_bounds(&self, run: &[Row], bounds: Bounds, text: &mut String) {
         let at_or_above = |row: &&Row| row.offset.is_some_and(|offset| offset >= bounds.end);
         let above = run.iter().filter(at_or_above).count() as u64;
         if above > 0 {
@@ -281,8 +290,8 @@ impl FinalAnalysis<'_> {
                 were(above)
             );
         }
-        let below = |row: &&Row| row.offset.is_some_and(|offset| offset < bounds.start);
-        let below = run.iter().filter(below).count() as u64;
+        let is_below = |row: &&Row| row.offset.is_some_and(|offset| offset < bounds.start);
+        let below = run.iter().filter(is_below).count() as u64;
         if below > 0 {
             *text += &format!(
                 " {} of them {} below the log start offset, which moved to {}. Neither retention \
@@ -295,21 +304,21 @@ impl FinalAnalysis<'_> {
         }
     }
 
-    fn say_overwritten(&self, run: &[Row], text: &mut String) {
+    fn append_overwritten(&self, run: &[Row], text: &mut String) {
         let state = &self.checker.logs[run[0].log as usize];
         let other = |row: &Row| {
             let occupant = self.checker.seen_at(state, row.offset?)?;
             (occupant != FOREIGN && occupant != row.slot.0).then_some((row.offset?, occupant))
         };
         let mut others = run.iter().filter_map(other);
-        let Some((where_first, first)) = others.next() else { return };
+        let Some((first_offset, first)) = others.next() else { return };
         let count = 1 + others.count() as u64;
         let id = self.checker.records.id(Slot(first));
         *text += &format!(
             " Readers found other records at {} of these offsets: offset {} has sequence {} of \
              session {}.",
             number(count),
-            offset(where_first),
+            offset(first_offset),
             number(id.sequence),
             id.session.0
         );
@@ -327,8 +336,8 @@ impl FinalAnalysis<'_> {
         }
     }
 
-    /// A record of a transaction that took effect without a response was not acknowledged, and
-    /// counts from when it was sent.
+    /// When a record was acknowledged. If its transaction took effect but never got an outcome,
+    /// this is the time of its send.
     fn acknowledged_ms(&self, row: &Row) -> u32 {
         let record = self.checker.records.get(row.slot);
         record.done_ms.max(record.sent_ms)
@@ -355,7 +364,7 @@ impl FinalAnalysis<'_> {
         )
     }
 
-    fn read_because(&self, run: &[Row]) -> String {
+    fn read_then_lost_because(&self, run: &[Row]) -> String {
         let checker = self.checker;
         let state = &checker.logs[run[0].log as usize];
         let record = checker.records.get(run[0].slot);
@@ -380,7 +389,7 @@ impl FinalAnalysis<'_> {
             offset(record.offset),
             at(record.read_ms),
         );
-        self.say_overwritten(run, &mut text);
+        self.append_overwritten(run, &mut text);
         text
     }
 }

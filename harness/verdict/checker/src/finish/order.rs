@@ -1,5 +1,7 @@
 //! The kind `reordered`: records of one session that a log has in another order than they were
 //! sent.
+//!
+//! A record is *ahead* of another one if it was sent earlier but has the higher offset.
 
 use super::fold::{Row, send_state_name};
 use super::*;
@@ -14,26 +16,31 @@ struct Furthest {
     slot: Slot,
 }
 
-/// The state of the comparison.
+/// Consecutive records of a session in one log, and the record that is ahead of all of them.
+struct Run {
+    ahead: Slot,
+    rows: Vec<Row>,
+}
+
+/// The state of the comparison, which sees the records of each session in the order of sending.
 pub(super) struct Order {
+    /// One entry for each log.
     furthest: Vec<Option<Furthest>>,
-    /// By log: the index of the current run.
+    /// By log: the index of the run that the next reordered record continues.
     open: Vec<Option<usize>>,
-    /// Each run with the earlier record that it precedes. A run continues while the session's next
-    /// records in this log precede the same record.
-    runs: Vec<(Slot, Vec<Row>)>,
+    runs: Vec<Run>,
     count: u64,
 }
 
 impl Order {
-    pub(super) fn over(logs: usize) -> Order {
+    pub(super) fn new(logs: usize) -> Order {
         Order { furthest: vec![None; logs], open: vec![None; logs], runs: Vec::new(), count: 0 }
     }
 }
 
 impl FinalAnalysis<'_> {
-    /// Compares the next record of a session.
-    pub(super) fn order(
+    /// Compares the offset of the next record of a session with those that it sent before.
+    pub(super) fn check_order(
         &self,
         session: usize,
         slot: Slot,
@@ -42,19 +49,19 @@ impl FinalAnalysis<'_> {
     ) {
         let Some(offset) = self.first_appearance(slot, record) else { return };
         let log = record.log as usize;
-        let ahead = order.furthest[log].filter(|ahead| ahead.session == session);
-        let Some(ahead) = ahead.filter(|ahead| ahead.offset > offset) else {
+        let is_ahead = |other: &Furthest| other.session == session && other.offset > offset;
+        let Some(ahead) = order.furthest[log].filter(is_ahead) else {
             order.furthest[log] = Some(Furthest { session, offset, slot });
             order.open[log] = None;
             return;
         };
         order.count += 1;
-        let row = Row { log: record.log, class: 0, offset: Some(offset), slot };
+        let row = Row::new(record.log, Some(offset), slot);
         match order.open[log] {
-            Some(index) => order.runs[index].1.push(row),
+            Some(index) => order.runs[index].rows.push(row),
             None => {
                 order.open[log] = Some(order.runs.len());
-                order.runs.push((ahead.slot, vec![row]));
+                order.runs.push(Run { ahead: ahead.slot, rows: vec![row] });
             }
         }
     }
@@ -64,9 +71,9 @@ impl FinalAnalysis<'_> {
             .runs
             .iter()
             .take(self.checker.options.findings_max)
-            .map(|(ahead, run)| {
+            .map(|Run { ahead, rows }| {
                 let mut finding =
-                    self.finding(Kind::Reordered, run, self.order_because(*ahead, run));
+                    self.finding(Kind::Reordered, rows, self.order_because(*ahead, rows));
                 finding.evidence.splice(0..0, self.evidence(*ahead));
                 // The outcome of the earlier send, which arrived late.
                 finding.outcome =
@@ -91,6 +98,7 @@ impl FinalAnalysis<'_> {
         let Some(multiple_offsets) = self.checker.records.multiple_offsets_of(slot, record) else {
             return Some(record.offset);
         };
+        // The complete final passes over the log, one bit each; 0 if there are too few.
         let mask = *self.covered[record.log as usize].as_ref().unwrap_or(&0);
         let counts = |place: &&records::ReadOffset| mask == 0 || place.finals & mask != 0;
         multiple_offsets.reads.iter().filter(counts).map(|place| place.offset).min()
@@ -101,18 +109,16 @@ impl FinalAnalysis<'_> {
         let first = records.id(run[0].slot);
         let before = records.id(ahead);
         let count = run.len() as u64;
-        let where_ahead = self.first_appearance(ahead, &records.get(ahead)).unwrap_or(-1);
+        let where_ahead =
+            self.first_appearance(ahead, &records.get(ahead)).unwrap_or(UNKNOWN_OFFSET);
+        let (earlier, later) = (number(before.sequence), number(first.sequence));
         format!(
-            "Session {} sent sequence {} before sequence {} to {}, but the log has them in the \
-             opposite order: {} at offset {}, {} at offset {}. {} precede{} a record that was sent \
-             earlier.",
+            "Session {} sent sequence {earlier} before sequence {later} to {}, but the log has \
+             them in the opposite order: {later} at offset {}, {earlier} at offset {}. \
+             {} precede{} a record that was sent earlier.",
             first.session.0,
-            number(before.sequence),
-            number(first.sequence),
             self.log_of(run),
-            number(first.sequence),
-            offset(run[0].offset.unwrap_or(-1)),
-            number(before.sequence),
+            offset(run[0].offset.unwrap_or(UNKNOWN_OFFSET)),
             offset(where_ahead),
             count_of(count, "record"),
             if count == 1 { "s" } else { "" },

@@ -1,5 +1,8 @@
 //! The kinds `poll-skip`, `reappeared` and `nonmonotonic-poll`: changes of a reader's position that
 //! none of its events explains.
+//!
+//! A *gap* is a range of offsets that a reader passed without receiving a record. A *row* is one
+//! affected record.
 
 use super::fold::Row;
 use super::*;
@@ -14,8 +17,8 @@ struct SkippedRange {
 }
 
 impl FinalAnalysis<'_> {
-    /// `poll-skip`: existing records, each counted once for each reader that skipped it.
-    /// `reappeared`: those among them that no reader had received before, each counted once.
+    /// Finds the existing records that readers skipped. `poll-skip` counts a record once for each
+    /// reader. `reappeared` counts only those that no reader had received before, each once.
     pub(super) fn skips(&self, kind: Kind) -> Answer {
         let mut answer = Answer::default();
         // Each replica compacts its own log, so a reader may skip records that another one receives
@@ -24,7 +27,7 @@ impl FinalAnalysis<'_> {
         for index in logs.filter(|index| !self.is_compacted(*index as u32)) {
             let mut reappeared = BTreeSet::new();
             for skipped in self.skipped_ranges(index) {
-                let mut rows = self.passed(index, &skipped.gap);
+                let mut rows = self.skipped_records(index, &skipped.gap);
                 if kind == Kind::Reappeared {
                     let gap_ms = skipped.gap.at_ms;
                     rows.retain(|row| {
@@ -48,6 +51,7 @@ impl FinalAnalysis<'_> {
         answer
     }
 
+    /// The gaps in a log, and the offsets after the end of final passes that stopped too early.
     fn skipped_ranges(&self, index: usize) -> Vec<SkippedRange> {
         let state = &self.checker.logs[index];
         let mut skipped_ranges: Vec<SkippedRange> = state
@@ -67,11 +71,11 @@ impl FinalAnalysis<'_> {
             // nothing.
             let had_lower_end =
                 coverage.end.is_some_and(|end| end.max(coverage.reached) < bounds.end);
-            let claims = pass.kind == PassKind::Final
+            let claims_whole_log = pass.kind == PassKind::Final
                 && pass.complete
                 && coverage.is_assigned
                 && !had_lower_end;
-            if claims && coverage.reached < bounds.end {
+            if claims_whole_log && coverage.reached < bounds.end {
                 let gap = Gap {
                     from: coverage.reached.max(bounds.start),
                     to: bounds.end,
@@ -86,7 +90,7 @@ impl FinalAnalysis<'_> {
     }
 
     /// The records in a gap that existed when the reader passed it.
-    fn passed(&self, index: usize, gap: &Gap) -> Vec<Row> {
+    fn skipped_records(&self, index: usize, gap: &Gap) -> Vec<Row> {
         let checker = self.checker;
         let existing = |(offset, occupant): (i64, u32)| {
             if occupant == FOREIGN {
@@ -94,15 +98,18 @@ impl FinalAnalysis<'_> {
             }
             let slot = Slot(occupant);
             let record = checker.records.get(slot);
+            let was_sent_before =
+                record.is_sent() && record.log as usize == index && record.sent_ms <= gap.at_ms;
+            if !was_sent_before {
+                return None;
+            }
             // Lost records are reported as lost: later readers cannot receive them.
-            let exists = record.is_sent()
-                && record.log as usize == index
-                && record.sent_ms <= gap.at_ms
-                && (self.remains(&record, offset) && !self.is_uncommitted(slot)
-                    || self.was_due_in_tiered_log(slot, &record, offset, gap))
-                && !(gap.from_start && self.may_have_expired(&record, gap.at_ms));
-            let row = Row { log: index as u32, class: 0, offset: Some(offset), slot };
-            exists.then_some(row)
+            let was_due = (self.remains(&record, offset) && !self.is_uncommitted(slot))
+                || self.was_due_in_tiered_log(slot, &record, offset, gap);
+            if !was_due || (gap.from_start && self.may_have_expired(&record, gap.at_ms)) {
+                return None;
+            }
+            Some(Row::new(index as u32, Some(offset), slot))
         };
         let table = &checker.logs[index].table;
         table.range(&checker.offsets, gap.from, gap.to).filter_map(existing).collect()
@@ -132,23 +139,13 @@ impl FinalAnalysis<'_> {
         let checker = self.checker;
         let gap = skipped.gap;
         let pass = &checker.passes.list[gap.pass as usize];
-        let movement = match (skipped.at_end, gap.from_start) {
-            (true, _) => format!(
-                "completed its final pass at offset {}, although the log ends at {},",
-                offset(gap.from),
-                offset(gap.to)
-            ),
-            (_, true) => {
-                format!(
-                    "started at the beginning of the log and received offset {} first",
-                    offset(gap.to)
-                )
-            }
-            _ => format!(
-                "went from offset {} to {}",
-                offset(gap.from.saturating_sub(1)),
-                offset(gap.to)
-            ),
+        let (from, to) = (offset(gap.from), offset(gap.to));
+        let movement = if skipped.at_end {
+            format!("completed its final pass at offset {from}, although the log ends at {to},")
+        } else if gap.from_start {
+            format!("started at the beginning of the log and received offset {to} first")
+        } else {
+            format!("went from offset {} to {to}", offset(gap.from.saturating_sub(1)))
         };
         let record = checker.records.get(rows[0].slot);
         let other = checker.passes.reader_of(record.first_pass);
@@ -159,7 +156,7 @@ impl FinalAnalysis<'_> {
             self.name_of(index as u32),
             at(gap.at_ms),
             count_of(rows.len() as u64, "existing record"),
-            offset(rows[0].offset.unwrap_or(-1)),
+            offset(rows[0].offset.unwrap_or(UNKNOWN_OFFSET)),
             other.0,
             at(record.read_ms),
         )
@@ -178,7 +175,7 @@ impl FinalAnalysis<'_> {
             checker.passes.list[skipped.gap.pass as usize].reader.0,
             them(count),
             at(skipped.gap.at_ms),
-            offset(rows[0].offset.unwrap_or(-1)),
+            offset(rows[0].offset.unwrap_or(UNKNOWN_OFFSET)),
             at(record.read_ms),
         )
     }

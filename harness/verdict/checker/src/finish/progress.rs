@@ -25,7 +25,7 @@ struct Window {
     from_ms: u32,
     /// When the final reads began.
     to_ms: u32,
-    /// A reader that waits for so long is stuck.
+    /// A reader that waits at least this long is stuck.
     limit_ms: u32,
 }
 
@@ -35,18 +35,19 @@ fn is_open_until(pass: &Pass, to_ms: u32) -> bool {
 }
 
 impl FinalAnalysis<'_> {
-    /// `None`: there is no limit, or the history does not say when the cluster had recovered.
+    /// Finds stuck readers and groups. `None`: there is no limit, or the history does not say when
+    /// the cluster had recovered.
     pub(super) fn stuck(&self) -> Option<Answer> {
         let limit_ms = self.checker.options.stuck_ms?;
         let (recovered_ms, to_ms) = self.recovered_period_ms()?;
-        let from_ms = recovered_ms.max(self.active_ms(to_ms));
+        let from_ms = recovered_ms.max(self.last_activity_ms(to_ms));
         let mut answer = Answer::default();
         for pass in self.checker.passes.list.iter().filter(|pass| is_open_until(pass, to_ms)) {
             for (log, position) in pass.positions().iter().enumerate() {
                 let Some(next) = position.next else { continue };
                 let waited_ms = to_ms.saturating_sub(position.moved_ms.max(from_ms));
                 if waited_ms >= limit_ms {
-                    let rows = self.waiting(log as u32, next);
+                    let rows = self.available_records(log as u32, next);
                     let because = |rows: &[Row]| self.stuck_because(pass, rows, waited_ms);
                     self.add_stuck(&mut answer, &rows, because);
                 }
@@ -54,17 +55,19 @@ impl FinalAnalysis<'_> {
         }
         let window = Window { from_ms, to_ms, limit_ms };
         for group in 0..self.checker.groups.list.len() {
-            self.starved(group, window, &mut answer);
+            self.add_starved_group(group, window, &mut answer);
             if answer.count == 0 {
-                self.uncommitted(group, Window { from_ms: recovered_ms, ..window }, &mut answer);
+                let since_recovery = Window { from_ms: recovered_ms, ..window };
+                self.add_uncommitted(group, since_recovery, &mut answer);
             }
         }
         for group in 0..self.checker.share_groups.list.len() {
-            self.share_group_starved(group, window, &mut answer);
+            self.add_starved_share_group(group, window, &mut answer);
         }
         Some(answer)
     }
 
+    /// Adds one finding about `rows`, the records that were not received, if there are any.
     fn add_stuck(&self, answer: &mut Answer, rows: &[Row], because: impl Fn(&[Row]) -> String) {
         if rows.is_empty() {
             return;
@@ -77,7 +80,7 @@ impl FinalAnalysis<'_> {
 
     /// Finds logs of which no member of a group received records for too long, although there was
     /// always a member.
-    fn starved(&self, group: usize, window: Window, answer: &mut Answer) {
+    fn add_starved_group(&self, group: usize, window: Window, answer: &mut Answer) {
         let Window { from_ms, to_ms, limit_ms } = window;
         let groups = &self.checker.groups;
         let passes = self.checker.passes.list.iter();
@@ -91,30 +94,31 @@ impl FinalAnalysis<'_> {
         let assigned = positions.filter(|(_, position)| position.coverage.is_assigned);
         let subscribed: BTreeSet<_> = assigned.map(|(log, _)| topic_of(log)).collect();
         for log in (0..self.checker.logs.len()).filter(|log| subscribed.contains(&topic_of(*log))) {
-            // A member that always owned the log is reported by itself.
+            // A member that owned the log all the time is already reported as a stuck reader.
             let mut owned = live().filter_map(|pass| pass.positions().get(log));
             let has_stuck_owner = owned.any(|position| {
                 let waited_ms = to_ms.saturating_sub(position.moved_ms.max(from_ms));
                 position.next.is_some() && waited_ms >= limit_ms
             });
-            let had = || members.iter().filter_map(|pass| pass.positions().get(log));
-            let given = had().filter(|position| position.coverage.is_assigned);
-            // From the highest position of any member: only later records were certainly received
-            // by none of them.
-            let next = given.map(|position| position.coverage.reached).max().unwrap_or(0);
-            let polled_ms = had().map(|position| position.polled_ms).max().unwrap_or(0);
+            let positions_in_log = || members.iter().filter_map(|pass| pass.positions().get(log));
+            let of_owners = positions_in_log().filter(|position| position.coverage.is_assigned);
+            // Only the records after the highest position of any member were certainly received by
+            // none of them.
+            let next = of_owners.map(|position| position.coverage.reached).max().unwrap_or(0);
+            let polled_ms =
+                positions_in_log().map(|position| position.polled_ms).max().unwrap_or(0);
             let waited_ms = to_ms.saturating_sub(polled_ms.max(from_ms).max(joined_ms));
             if waited_ms >= limit_ms && !has_stuck_owner {
                 let name = &groups.list[group].name;
                 let because = |rows: &[Row]| self.starved_because(name, rows, waited_ms);
-                self.add_stuck(answer, &self.waiting(log as u32, next), because);
+                self.add_stuck(answer, &self.available_records(log as u32, next), because);
             }
         }
     }
 
     /// Finds records that a group with transactions did not commit for too long. Its members may
     /// receive them again after each abort, which is no progress.
-    fn uncommitted(&self, index: usize, window: Window, answer: &mut Answer) {
+    fn add_uncommitted(&self, index: usize, window: Window, answer: &mut Answer) {
         let Window { from_ms, to_ms, limit_ms } = window;
         let groups = &self.checker.groups;
         let group = &groups.list[index];
@@ -139,12 +143,13 @@ impl FinalAnalysis<'_> {
                     offsets_of(rows),
                 )
             };
-            self.add_stuck(answer, &self.waiting(*log, state.committed.unwrap_or(0)), because);
+            let rows = self.available_records(*log, state.committed.unwrap_or(0));
+            self.add_stuck(answer, &rows, because);
         }
     }
 
     /// Finds records that a share group with members did not get for too long.
-    fn share_group_starved(&self, index: usize, window: Window, answer: &mut Answer) {
+    fn add_starved_share_group(&self, index: usize, window: Window, answer: &mut Answer) {
         let Window { from_ms, to_ms, limit_ms } = window;
         let groups = &self.checker.share_groups;
         let is_member = |reader| groups.index_of(reader) == Some(index);
@@ -169,7 +174,7 @@ impl FinalAnalysis<'_> {
 
     /// When a live reader last received a record, or the harness last continued after a pause,
     /// before `to_ms`.
-    fn active_ms(&self, to_ms: u32) -> u32 {
+    fn last_activity_ms(&self, to_ms: u32) -> u32 {
         let live = self.checker.passes.list.iter().filter(|pass| is_open_until(pass, to_ms));
         let polled = live.flat_map(|pass| pass.positions()).map(|position| position.polled_ms);
         polled.filter(|at_ms| *at_ms <= to_ms).fold(self.resumed_ms(to_ms), u32::max)
@@ -192,7 +197,7 @@ impl FinalAnalysis<'_> {
     }
 
     /// The acknowledged records from an offset on that the final reads contain.
-    pub(super) fn waiting(&self, log: u32, from: i64) -> Vec<Row> {
+    pub(super) fn available_records(&self, log: u32, from: i64) -> Vec<Row> {
         let state = &self.checker.logs[log as usize];
         let Some(bounds) = state.settled else { return Vec::new() };
         let waits = |row: &Row| {

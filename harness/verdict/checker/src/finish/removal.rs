@@ -6,7 +6,7 @@
 
 use super::*;
 
-/// By so much a broker's clock may be ahead when it deletes records during the load.
+/// How far a broker's clock may be ahead when it deletes records during the load.
 const CLOCK_SKEW_MS: u32 = 5_000;
 /// The most that an offset takes in a log beside its value: a batch header of 61 bytes, the frame
 /// of a codec, the record's fields and its key.
@@ -50,6 +50,7 @@ impl Checker {
 }
 
 impl FinalAnalysis<'_> {
+    /// Whether a removal explains that a record is missing. `offset` is the record's, if known.
     pub(super) fn removal(
         &self,
         slot: Slot,
@@ -64,6 +65,7 @@ impl FinalAnalysis<'_> {
             return Removal::Explained;
         }
         let Some(bounds) = state.settled else { return Removal::Unexplained };
+        // A record with an unknown offset may have been at the lowest one.
         if offset.unwrap_or(0) < self.start_while_read(record.log, bounds) {
             if offset.is_some_and(|offset| state.is_deleted_on_request(offset)) {
                 return self.removed_on_purpose(record, offset);
@@ -108,8 +110,9 @@ impl FinalAnalysis<'_> {
         self.checker.may_expire_on_a_replica(log, record.sent_ms, age_ms, self.record_bytes_max)
     }
 
-    /// DeleteRecords and compaction also explain a record that no reader received, unless the
-    /// history gives a reason to doubt that it was in the log.
+    /// The result for a record that DeleteRecords or compaction applies to. Unlike retention, they
+    /// also explain a record that no reader received, unless the history gives a reason to doubt
+    /// that it was in the log.
     fn removed_on_purpose(&self, record: &records::Record, offset: Option<i64>) -> Removal {
         let state = &self.checker.logs[record.log as usize];
         match offset {
@@ -167,17 +170,19 @@ impl FinalAnalysis<'_> {
         (hole.from <= offset && hole.at_ms > record.sent_ms).then_some(hole.at_ms)
     }
 
-    /// The gaps of a log's readers, without overlaps. Those of group members do not count: their
-    /// client library moves them to the log start offset without an event.
+    /// The *holes* of a log: the ranges of offsets that readers passed without receiving a record,
+    /// sorted and without overlaps. Group members do not count: their client library moves them to
+    /// the log start offset without an event.
     fn holes_of(&self, log: u32) -> Vec<Gap> {
         let checker = self.checker;
-        let counts = |gap: &&Gap| {
+        let is_hole = |gap: &&Gap| {
             let reader = checker.passes.list[gap.pass as usize].reader;
             !gap.from_start && checker.groups.index_of(reader).is_none()
         };
         let mut holes: Vec<Gap> =
-            checker.logs[log as usize].gaps.iter().filter(counts).copied().collect();
+            checker.logs[log as usize].gaps.iter().filter(is_hole).copied().collect();
         holes.sort_unstable_by_key(|gap| gap.from);
+        // Merges overlapping gaps. They keep the earliest time.
         holes.dedup_by(|next, last| {
             let overlaps = next.from < last.to;
             if overlaps {
@@ -191,6 +196,7 @@ impl FinalAnalysis<'_> {
     /// Whether retention explains that a record is below the log start offset.
     fn retention(&self, record: &records::Record, offset: Option<i64>, bounds: Bounds) -> Removal {
         let state = &self.checker.logs[record.log as usize];
+        // The first observation of a log start offset above the record.
         let trim = offset.and_then(|offset| {
             state.trims.get(state.trims.partition_point(|trim| trim.start <= offset))
         });
@@ -208,15 +214,11 @@ impl FinalAnalysis<'_> {
             settings.any(|known| known.may_expire(age_ms, later_bytes))
         };
         // Kafka deletes a segment only if the later ones have `retention.bytes` together.
-        let later_bytes =
-            self.later_bytes_max(state, offset.unwrap_or(0), end, sent).map(|bytes| {
-                bytes.saturating_add(self.stored_twice_bytes_max(
-                    state.log,
-                    record.sent_ms,
-                    removed_ms,
-                    bounds,
-                ))
-            });
+        let stored_twice_bytes =
+            || self.stored_twice_bytes_max(state.log, record.sent_ms, removed_ms, bounds);
+        let later_bytes = self
+            .later_bytes_max(state, offset.unwrap_or(0), end, sent)
+            .map(|bytes| bytes.saturating_add(stored_twice_bytes()));
         if !may_expire(later_bytes.unwrap_or(i64::MAX)) {
             Removal::Unexplained
         } else if !record.is_read() {
@@ -234,7 +236,7 @@ impl FinalAnalysis<'_> {
         }
     }
 
-    /// The most bytes after an offset of a log that ended at `end` after so many sends. `None`:
+    /// The most bytes after an offset of a log that ended at `end` after `sent` sends. `None`:
     /// the history does not show it.
     fn later_bytes_max(&self, state: &LogState, offset: i64, end: i64, sent: u64) -> Option<i64> {
         let value_bytes = self.record_bytes_max.filter(|_| state.foreign == 0)?;
@@ -249,9 +251,10 @@ impl FinalAnalysis<'_> {
         Some(i64::try_from(bytes).unwrap_or(i64::MAX))
     }
 
-    /// The first upload of a new leader may overlap the last one of its predecessor, and both count
-    /// for `retention.bytes`: one segment for each leader epoch between these times. One more
-    /// counts in both tiers between the end of its upload and the log's notice of that.
+    /// The most bytes of a tiered log that may count twice for `retention.bytes` between these
+    /// times. The first upload of a new leader may overlap the last one of its predecessor, which
+    /// makes one segment for each change of the leader epoch. One more segment counts in both tiers
+    /// from the end of its upload until the log learns of that.
     fn stored_twice_bytes_max(&self, log: LogRef, from_ms: u32, to_ms: u32, bounds: Bounds) -> i64 {
         let leader_changes = match self.tiers_of(log) {
             Some(tiers) => {
@@ -269,8 +272,8 @@ impl FinalAnalysis<'_> {
         (leader_changes.max(0) + 1).saturating_mul(sizes.max().unwrap_or(0))
     }
 
-    /// Compaction removes a record only for a later one with its key. The last of those is in the
-    /// final reads.
+    /// Whether compaction explains that a record is missing. It removes a record only for a later
+    /// one with the same key, and the last of those must be in the final reads.
     fn compaction(&self, slot: Slot, record: &records::Record, offset: Option<i64>) -> Removal {
         let RecordId { session, sequence } = self.checker.records.id(slot);
         let producer = self.checker.producers.get(&session.0);
@@ -285,7 +288,8 @@ impl FinalAnalysis<'_> {
             .rev()
             .filter_map(|sequence| self.checker.records.find(RecordId { session, sequence }));
         let is_superseded = others.any(|other| {
-            let may_be_later = other.has_multiple_offsets() || Some(other.offset) > offset;
+            let may_be_later =
+                other.has_multiple_offsets() || offset.is_none_or(|own| other.offset > own);
             other.log == record.log && may_be_later && self.finally_seen(&other) == Some(true)
         });
         if is_superseded { self.removed_on_purpose(record, offset) } else { Removal::Unexplained }

@@ -3,12 +3,17 @@
 //!
 //! Records that are missing from the final reads are reported as lost, and not here. Neither are
 //! records that retention or DeleteRecords removed, which the group passes without a delivery.
+//!
+//! A *row* is one affected record, and a *run* is the rows of one finding (see `fold`).
 
 use super::fold::{Row, fold, offsets_of};
 use super::*;
 use crate::prose::{at, count_of, offset};
-use crate::state::share_groups::{Answered, Redelivery, ShareGroup};
+use crate::state::share_groups::{Redelivery, Response, ShareGroup};
 use model::finding::{Evidence, NEAR_DELIVERY_LIMIT};
+
+/// The class of rows whose permitted deliveries may have been used up without reaching a member.
+const NEAR_LIMIT: u8 = 1;
 
 impl FinalAnalysis<'_> {
     pub(super) fn share_not_processed(&self) -> Answer {
@@ -33,16 +38,17 @@ impl FinalAnalysis<'_> {
         answer
     }
 
-    /// The records below the group's start offsets that it has not finished with. Their `class` is
-    /// 1 near the limit of deliveries.
+    /// The records below the group's start offsets that it has not finished with.
     fn not_processed(&self, group: &ShareGroup) -> Vec<Row> {
         let mut rows = Vec::new();
         for (log, state) in &group.logs {
             let Some(to) = state.start_offset else { continue };
             for row in self.surviving(*log, self.kept_from(*log).min(to), to) {
-                let offset = row.offset.unwrap_or(-1);
+                let offset = row.offset.unwrap_or(UNKNOWN_OFFSET);
                 if !state.finished.contains(offset) {
-                    rows.push(Row { class: u8::from(group.is_near_limit(state, offset)), ..row });
+                    let class =
+                        if group.is_near_limit(state, offset) { NEAR_LIMIT } else { row.class };
+                    rows.push(Row { class, ..row });
                 }
             }
         }
@@ -54,13 +60,13 @@ impl FinalAnalysis<'_> {
     fn outstanding(&self, group: &ShareGroup, log: u32) -> Vec<Row> {
         let state = group.logs.get(&log);
         let start_offset = state.and_then(|state| state.start_offset).unwrap_or(0);
-        let mut rows = self.waiting(log, start_offset.max(self.kept_from(log)));
+        let mut rows = self.available_records(log, start_offset.max(self.kept_from(log)));
         if let Some(state) = state {
             let is_done = |offset: i64| match state.is_caught_up {
                 Some(true) => state.finished.contains(offset),
                 _ => state.is_confirmed(offset),
             };
-            rows.retain(|row| !is_done(row.offset.unwrap_or(-1)));
+            rows.retain(|row| !is_done(row.offset.unwrap_or(UNKNOWN_OFFSET)));
         }
         rows
     }
@@ -73,15 +79,16 @@ impl FinalAnalysis<'_> {
         let is_due =
             |offset| !state.finished.contains(offset) && !group.is_near_limit(state, offset);
         let mut rows = self.outstanding(group, log);
-        rows.retain(|row| is_due(row.offset.unwrap_or(-1)));
+        rows.retain(|row| is_due(row.offset.unwrap_or(UNKNOWN_OFFSET)));
         rows
     }
 
     /// Why no fault can have affected a confirmed acknowledgement of the group; `None`: one can.
-    fn nothing_confirmed(&self, group: &ShareGroup) -> Option<String> {
+    fn why_untested(&self, group: &ShareGroup) -> Option<String> {
         let healed_ms = self.faults_ended_ms();
-        let mut first = group.logs.values().filter_map(|log| log.first_confirmed_ns);
-        (!first.any(|at_ns| at_ns / 1_000_000 < healed_ms)).then(|| {
+        let mut first_confirmed_ns = group.logs.values().filter_map(|log| log.first_confirmed_ns);
+        let is_tested = first_confirmed_ns.any(|at_ns| at_ns / 1_000_000 < healed_ms);
+        (!is_tested).then(|| {
             format!(
                 "no acknowledgement of share group {} was confirmed before the faults ended",
                 group.settings.name
@@ -98,18 +105,19 @@ impl FinalAnalysis<'_> {
             count_of(count, "record"),
             self.log_of(run),
             offsets_of(run),
-            offset(group.logs[&run[0].log].start_offset.unwrap_or(-1)),
+            offset(group.logs[&run[0].log].start_offset.unwrap_or(UNKNOWN_OFFSET)),
             prose::them(count),
         );
-        let outcome = (run[0].class == 1).then(|| NEAR_DELIVERY_LIMIT.to_owned());
+        let outcome = (run[0].class == NEAR_LIMIT).then(|| NEAR_DELIVERY_LIMIT.to_owned());
         Finding { outcome, ..self.finding(Kind::ShareNotProcessed, run, because) }
     }
 
-    /// A record counts once for each delivery after its confirmation.
+    /// Finds records that were delivered after a broker had confirmed their acknowledgement. A
+    /// record counts once for each such delivery.
     pub(super) fn share_delivered_again(&self) -> Answer {
         let mut answer = Answer::default();
         for group in &self.checker.share_groups.list {
-            answer.unknown = answer.unknown.or_else(|| self.nothing_confirmed(group));
+            answer.unknown = answer.unknown.or_else(|| self.why_untested(group));
             for (log, state) in &group.logs {
                 for again in &state.redeliveries {
                     // A leader does not store the acknowledgement of a record that it has removed,
@@ -129,7 +137,7 @@ impl FinalAnalysis<'_> {
 
     fn redelivery_finding(&self, group: &ShareGroup, run: &[Row], again: &Redelivery) -> Finding {
         let Redelivery { confirmation, delivery, .. } = *again;
-        let ms = |answered: Answered| u32::try_from(answered.at_ns / 1_000_000).unwrap_or(u32::MAX);
+        let ms = |response: Response| u32::try_from(response.at_ns / 1_000_000).unwrap_or(u32::MAX);
         let because = format!(
             "Broker {} delivered {} of {} ({}) to session {} of share group {} {}. \
              Broker {} had already confirmed {} that the group had accepted or rejected {}.",
@@ -145,14 +153,14 @@ impl FinalAnalysis<'_> {
             prose::them(run.len() as u64),
         );
         let mut finding = self.finding(Kind::ShareDeliveredAgain, run, because);
-        let step = |what: &str, answered: Answered| Evidence {
-            at_ms: u64::from(ms(answered)),
+        let step = |what: &str, response: Response| Evidence {
+            at_ms: u64::from(ms(response)),
             what: what.to_owned(),
-            session: answered.reader.0,
+            session: response.reader.0,
             id: None,
             offset: run[0].offset,
             index: None,
-            broker: Some(answered.broker),
+            broker: Some(response.broker),
         };
         finding.evidence.extend([step("confirmed", confirmation), step("delivered", delivery)]);
         finding

@@ -1,9 +1,9 @@
 //! The kind `wrong-offset-for-time`, and the facts about tiered storage.
 //!
 //! The answer of a search by time is wrong if the record there is older than the time, or if an
-//! earlier record of the log is not. It may be the offset of a transaction's marker, or of another
-//! record that no reader received. Searches of topics with LogAppendTime are not checked, because
-//! the history lacks their timestamps.
+//! earlier record of the log is at least as new as the time. A correct answer may be the offset of
+//! a transaction's marker, or of another record that no reader received. Searches of topics with
+//! LogAppendTime are not checked, because the history lacks their timestamps.
 
 use super::fold::Row;
 use super::*;
@@ -24,12 +24,14 @@ fn passed_until(search: &Search) -> i64 {
     search.found.unwrap_or(search.end).min(search.end)
 }
 
+/// Whether a record with this timestamp is certainly not older than the time of the search.
 fn is_match(search: &Search, timestamp_ms: i64) -> bool {
     timestamp_ms.saturating_sub(TIMESTAMP_ERROR_MS) >= search.timestamp_ms
 }
 
 impl FinalAnalysis<'_> {
-    /// `None`: the run did not test tiered storage, or the log's topic does not have it.
+    /// What was observed of a log's tiers. `None`: the run did not test tiered storage, or the
+    /// log's topic does not have it.
     pub(super) fn tiers_of(&self, log: LogRef) -> Option<&TieredLog> {
         let tiers = self.checker.tiers.as_ref()?.logs.get(&log)?;
         self.checker.settings_since(log, 0).any(TopicSettings::is_tiered).then_some(tiers)
@@ -39,8 +41,9 @@ impl FinalAnalysis<'_> {
     fn searched_logs(&self) -> impl Iterator<Item = (u32, &TieredLog)> {
         (0..).zip(&self.checker.logs).filter_map(|(index, state)| {
             let mut settings = self.checker.settings_since(state.log, 0);
-            let is_known = settings.all(|known| known.message_timestamp_type == "CreateTime");
-            Some((index, self.tiers_of(state.log).filter(|_| is_known)?))
+            let has_create_time =
+                settings.all(|known| known.message_timestamp_type == "CreateTime");
+            Some((index, self.tiers_of(state.log).filter(|_| has_create_time)?))
         })
     }
 
@@ -50,16 +53,18 @@ impl FinalAnalysis<'_> {
             let mut searches = tiers.searches.clone();
             searches.sort_by_key(|(_, search)| passed_until(search));
             // One pass over the log shows which searches need a closer look.
-            let mut records = self.timed(log, 0, i64::MAX).peekable();
+            let mut records = self.timed_records(log, 0, i64::MAX).peekable();
             let mut newest_ms = i64::MIN;
             for (at_ms, search) in &searches {
-                let is_passed = |(row, _): &Timed| row.offset < Some(passed_until(search));
+                let until = passed_until(search);
+                let is_passed = |(row, _): &Timed| row.offset.is_none_or(|offset| offset < until);
                 while let Some((_, timestamp_ms)) = records.next_if(is_passed) {
                     newest_ms = newest_ms.max(timestamp_ms);
                 }
                 let may_have_missed = is_match(search, newest_ms);
-                let missed = if may_have_missed { self.missed(log, *at_ms, search) } else { None };
-                if let Some(proof) = missed.or_else(|| self.too_old(log, search)) {
+                let missed =
+                    if may_have_missed { self.missed_record(log, *at_ms, search) } else { None };
+                if let Some(proof) = missed.or_else(|| self.too_old_record(log, search)) {
                     answer.count += 1;
                     answer.findings.push(self.wrong_answer(*at_ms, search, proof));
                 }
@@ -69,7 +74,7 @@ impl FinalAnalysis<'_> {
     }
 
     /// The records in `[from, to)` about which all readers agree.
-    fn timed(&self, log: u32, from: i64, to: i64) -> impl Iterator<Item = Timed> {
+    fn timed_records(&self, log: u32, from: i64, to: i64) -> impl Iterator<Item = Timed> {
         let Checker { logs, offsets, records, tiers, .. } = self.checker;
         let table = &logs[log as usize].table;
         table.range(offsets, from, to).filter_map(move |(offset, occupant)| {
@@ -82,23 +87,24 @@ impl FinalAnalysis<'_> {
                 return None;
             }
             let timestamp_ms = tiers.as_ref()?.timestamp_ms(records.id(slot), record.sent_ms)?;
-            Some((Row { log, class: 0, offset: Some(offset), slot }, timestamp_ms))
+            Some((Row::new(log, Some(offset), slot), timestamp_ms))
         })
     }
 
     /// The first record that the search has passed although it matches.
-    fn missed(&self, log: u32, at_ms: u32, search: &Search) -> Option<Timed> {
+    fn missed_record(&self, log: u32, at_ms: u32, search: &Search) -> Option<Timed> {
         let trims = self.checker.logs[log as usize].trims.iter();
         let until_ms = at_ms.saturating_add(LOG_START_DELAY_MS);
         let starts = trims.take_while(|trim| trim.at_ms <= until_ms).map(|trim| trim.start);
-        self.timed(log, starts.fold(search.start, i64::max), passed_until(search))
+        let log_start = starts.fold(search.start, i64::max);
+        self.timed_records(log, log_start, passed_until(search))
             .find(|(_, timestamp_ms)| is_match(search, *timestamp_ms))
     }
 
     /// The record that the search has found although it does not match.
-    fn too_old(&self, log: u32, search: &Search) -> Option<Timed> {
+    fn too_old_record(&self, log: u32, search: &Search) -> Option<Timed> {
         let found = search.found?;
-        self.timed(log, found, found.saturating_add(1)).find(|(_, timestamp_ms)| {
+        self.timed_records(log, found, found.saturating_add(1)).find(|(_, timestamp_ms)| {
             timestamp_ms.saturating_add(TIMESTAMP_ERROR_MS) < search.timestamp_ms
         })
     }
@@ -118,7 +124,7 @@ impl FinalAnalysis<'_> {
             at(at_ms),
             offset(search.start),
             offset(search.end.saturating_sub(1)),
-            offset(row.offset.unwrap_or(-1)),
+            offset(row.offset.unwrap_or(UNKNOWN_OFFSET)),
             number(timestamp_ms.abs_diff(search.timestamp_ms)),
         );
         let mut finding = self.finding(Kind::WrongOffsetForTime, &[row], because);

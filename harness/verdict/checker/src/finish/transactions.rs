@@ -3,6 +3,8 @@
 //! A record is visible if a read_committed reader received it. A transaction is torn only if the
 //! final reads of its logs are complete; otherwise the missing records may be late. The operation
 //! checker finds cycles (`operations`).
+//!
+//! A *row* is one affected record, and a *run* is the rows of one finding (see `fold`).
 
 use super::fold::Row;
 use super::removal::Removal;
@@ -14,10 +16,10 @@ use rustc_hash::FxHashMap;
 
 /// Records of transactions, by the check that they are relevant to.
 #[derive(Default)]
-pub(super) struct Parts {
-    /// Of aborted transactions, and received by read_committed readers.
+pub(super) struct TransactionRows {
+    /// Records of aborted transactions that read_committed readers received.
     aborted: Vec<Row>,
-    /// Of fenced producers, and received by read_committed readers.
+    /// Records of fenced producers that read_committed readers received.
     stale: Vec<Row>,
     /// By transaction: the number of records that read_committed readers received and the final
     /// reads do not lack.
@@ -27,34 +29,36 @@ pub(super) struct Parts {
 }
 
 impl FinalAnalysis<'_> {
-    /// Classifies a record of a transaction.
-    pub(super) fn part_of_transaction(
+    /// Classifies a record if it belongs to a transaction. `seen` is whether the final reads
+    /// contain it; `None`: they do not cover its log.
+    pub(super) fn classify_transactional(
         &self,
         slot: Slot,
         record: &records::Record,
         seen: Option<bool>,
-        parts: &mut Parts,
+        collected: &mut TransactionRows,
     ) {
         let Some((index, transaction)) = self.transaction_of(slot) else { return };
         let offset = self.checker.records.acknowledged_offset(slot);
         let offset = offset.or_else(|| record.is_read().then_some(record.offset));
-        let row = Row { log: record.log, class: 0, offset, slot };
+        let row = Row::new(record.log, offset, slot);
         if record.is_read_committed() {
             if transaction.is_aborted() {
-                parts.aborted.push(row);
+                collected.aborted.push(row);
             }
             if transaction.was_fenced {
-                parts.stale.push(row);
+                collected.stale.push(row);
             }
         }
         let is_gone = seen == Some(false);
         if record.is_read_committed() && !is_gone {
-            *parts.visible.entry(index).or_insert(0) += 1;
+            *collected.visible.entry(index).or_insert(0) += 1;
         } else if is_gone && matches!(self.removal(slot, record, offset), Removal::Unexplained) {
-            parts.missing.push((index, row));
+            collected.missing.push((index, row));
         }
     }
 
+    /// The transaction of a record, with its index.
     pub(super) fn transaction_of(&self, slot: Slot) -> Option<(u32, &Transaction)> {
         let transactions = &self.checker.transactions;
         if transactions.is_empty() {
@@ -85,13 +89,16 @@ impl FinalAnalysis<'_> {
     }
 
     /// The result for one kind; `None`: another part checks it.
-    pub(super) fn transaction_answer(&self, kind: Kind, parts: &mut Parts) -> Option<Answer> {
+    pub(super) fn transaction_answer(
+        &self,
+        kind: Kind,
+        collected: &mut TransactionRows,
+    ) -> Option<Answer> {
         Some(match kind {
-            Kind::G1a => self.aborted_reads(std::mem::take(&mut parts.aborted)),
-            Kind::G1b => self.early_reads(false),
-            Kind::PrecommittedRead => self.early_reads(true),
-            Kind::TornTransaction => self.torn(parts),
-            Kind::StaleEpochWrite => self.stale_writes(std::mem::take(&mut parts.stale)),
+            Kind::G1a => self.aborted_reads(std::mem::take(&mut collected.aborted)),
+            Kind::G1b | Kind::PrecommittedRead => self.early_reads(kind),
+            Kind::TornTransaction => self.torn(collected),
+            Kind::StaleEpochWrite => self.stale_writes(std::mem::take(&mut collected.stale)),
             _ => return None,
         })
     }
@@ -119,21 +126,23 @@ impl FinalAnalysis<'_> {
         })
     }
 
-    fn early_reads(&self, own: bool) -> Answer {
+    /// Reads before the commit was requested: `precommitted-read` if the reader belongs to the
+    /// same transaction, and otherwise `G1b`.
+    fn early_reads(&self, kind: Kind) -> Answer {
+        let own = kind == Kind::PrecommittedRead;
         let early = &self.checker.transactions.early;
-        let wanted = |early: &&EarlyRead| {
-            let transaction = &self.checker.transactions.list[early.transaction as usize];
-            early.own == own && (own || !transaction.is_aborted())
+        let wanted = |read: &&EarlyRead| {
+            let transaction = &self.checker.transactions.list[read.transaction as usize];
+            read.own == own && (own || !transaction.is_aborted())
         };
-        let row = |early: &EarlyRead| {
-            let slot = Slot(early.slot);
+        let row = |read: &EarlyRead| {
+            let slot = Slot(read.slot);
             let log = self.checker.records.get(slot).log;
-            Row { log, class: 0, offset: Some(early.offset), slot }
+            Row::new(log, Some(read.offset), slot)
         };
         let mut rows: Vec<Row> = early.iter().filter(wanted).map(row).collect();
         rows.sort_unstable();
         rows.dedup();
-        let kind = if own { Kind::PrecommittedRead } else { Kind::G1b };
         self.answer(kind, rows, |run| {
             let first = early.iter().filter(wanted).find(|read| read.slot == run[0].slot.0);
             let (_, transaction) = self.first_of(run);
@@ -150,21 +159,22 @@ impl FinalAnalysis<'_> {
                 self.log_of(run),
                 number(transaction.number),
                 transaction.session.0,
-                offset(run[0].offset.unwrap_or(-1)),
+                offset(run[0].offset.unwrap_or(UNKNOWN_OFFSET)),
                 at(first.map_or(0, |read| read.at_ms)),
             )
         })
     }
 
-    fn torn(&self, parts: &Parts) -> Answer {
-        let visible = |index: &u32| parts.visible.get(index).copied().unwrap_or(0);
+    fn torn(&self, collected: &TransactionRows) -> Answer {
+        let visible = |index: &u32| collected.visible.get(index).copied().unwrap_or(0);
         let is_torn = |(index, _): &&(u32, Row)| visible(index) > 0;
-        let rows = parts.missing.iter().filter(is_torn).map(|(_, row)| *row).collect();
+        let rows = collected.missing.iter().filter(is_torn).map(|(_, row)| *row).collect();
         self.answer(Kind::TornTransaction, rows, |run| {
             let (index, transaction) =
                 self.transaction_of(run[0].slot).expect("rows of transactions");
             let session = transaction.session.0;
-            let missing = parts.missing.iter().filter(|(owner, _)| *owner == index).count() as u64;
+            let missing =
+                collected.missing.iter().filter(|(owner, _)| *owner == index).count() as u64;
             format!(
                 "Transaction {} of session {session} {}. Read_committed readers receive {} of its \
                  records, but {} {} missing, the first from {}.",

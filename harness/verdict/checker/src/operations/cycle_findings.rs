@@ -14,10 +14,12 @@ struct Neighbours {
 }
 
 impl FindingBuilder<'_> {
-    /// One reason for each edge: why each operation precedes the next, and the last one the first.
+    /// Creates the finding of a cycle. It says why each operation precedes the next, and why the
+    /// last one precedes the first.
     pub(super) fn cycle(&self, kind: Kind, cycle: &Cycle) -> Finding {
         let length = cycle.steps.len();
-        let mut key = KeyId(0);
+        // The finding names the key of the last edge that has one.
+        let mut finding_key = KeyId(0);
         let mut steps = Vec::new();
         let mut text = format!(
             "These {length} operations have no valid order: each must precede the next, \
@@ -27,11 +29,11 @@ impl FindingBuilder<'_> {
         for (at, (from, edge)) in cycle.steps.iter().enumerate() {
             let next = (at + 1) % length;
             let to = cycle.steps[next].0;
-            let (place, why) = self.edge(*from, to, *edge);
-            key = place.unwrap_or(key);
+            let (edge_key, why) = self.explain_edge(*from, to, *edge);
+            finding_key = edge_key.unwrap_or(finding_key);
             let end = if next == 0 { ": a contradiction" } else { "" };
             text += &format!("\n{}. {why}{end}.", at + 1);
-            let log = place.map(|key| self.finding(kind, key, 0, String::new()).log);
+            let log = edge_key.map(|key| self.log_and_topic(key)).map(|(log, _)| log);
             steps.push(CycleStep { from: at, to: next, edge: *edge, log, because: why });
             let what = stage(self.table.done(*from).stage);
             evidence.push(self.evidence(what, *from, None));
@@ -43,13 +45,18 @@ impl FindingBuilder<'_> {
         if cycle.unfinished {
             text += " There may be a shorter one: the search for it reached its limit.";
         }
-        let mut finding = self.finding(kind, key, 1, text);
+        let mut finding = self.finding(kind, finding_key, 1, text);
         (finding.evidence, finding.cycle) = (evidence, steps);
         finding
     }
 
     /// Why `from` precedes `to`, and the key that shows it.
-    fn edge(&self, from: OperationId, to: OperationId, edge: Edge) -> (Option<KeyId>, String) {
+    fn explain_edge(
+        &self,
+        from: OperationId,
+        to: OperationId,
+        edge: Edge,
+    ) -> (Option<KeyId>, String) {
         let (before, after) = (self.operation(from), self.operation(to));
         match edge {
             Edge::Process => (
@@ -71,7 +78,7 @@ impl FindingBuilder<'_> {
                     format!("{} to {}", self.place(key, row), self.key(key))
                 });
                 let why = format!("{} sent {place}, and {after} read it", capital(before));
-                (read.map(|read| read.0), why)
+                (read.map(|(key, _)| key), why)
             }
             Edge::WriteWrite => {
                 let Some(Neighbours { key, first, second }) = self.neighbours(from, to) else {
@@ -97,7 +104,7 @@ impl FindingBuilder<'_> {
             let second = log.main(sent.row);
             let Some(position) = order.write_before(log, second) else { continue };
             if log.writer(second) == Some(to) && order.writer_at(position) == from {
-                return Some(Neighbours { key: sent.key, first: order.pick(position), second });
+                return Some(Neighbours { key: sent.key, first: order.row_at(position), second });
             }
         }
         None

@@ -13,13 +13,13 @@ use model::finding::{Edge, Kind};
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, VecDeque};
 
-/// Each operation, with the edge that leads to the next one; the last edge leads to the first
-/// operation.
 pub(super) struct Cycle {
+    /// Each operation, with the edge that leads to the next one; the last edge leads to the first
+    /// operation.
     pub(super) steps: Vec<(OperationId, Edge)>,
     /// The number of operations in its component.
     pub(super) component: u64,
-    /// There may be a shorter one.
+    /// The search reached its limit, so there may be a shorter cycle.
     pub(super) unfinished: bool,
 }
 
@@ -29,6 +29,7 @@ pub(super) struct Cycles {
     pub(super) kept: Vec<Cycle>,
 }
 
+/// One of the six searches: a kind of cycle, and the edges that it may use.
 struct Level {
     kind: Kind,
     edges: EdgeKinds,
@@ -42,13 +43,20 @@ const fn level(kind: Kind, edges: EdgeKinds, implied_by: u8) -> Level {
 
 const ALL: EdgeKinds = WRITE_WRITE.with(WRITE_READ).with(PROCESS).with(REALTIME);
 
+// The bits of the levels, by their index in `LEVELS`.
+const G0: u8 = 1;
+const G0_PROCESS: u8 = 1 << 1;
+const G0_REALTIME: u8 = 1 << 2;
+const G1C: u8 = 1 << 3;
+const G1C_PROCESS: u8 = 1 << 4;
+
 const LEVELS: [Level; 6] = [
     level(Kind::G0, WRITE_WRITE, 0),
-    level(Kind::G0Process, WRITE_WRITE.with(PROCESS), 0b1),
-    level(Kind::G0Realtime, WRITE_WRITE.with(PROCESS).with(REALTIME), 0b11),
-    level(Kind::G1c, WRITE_WRITE.with(WRITE_READ), 0b1),
-    level(Kind::G1cProcess, WRITE_WRITE.with(WRITE_READ).with(PROCESS), 0b1011),
-    level(Kind::G1cRealtime, ALL, 0b11111),
+    level(Kind::G0Process, WRITE_WRITE.with(PROCESS), G0),
+    level(Kind::G0Realtime, WRITE_WRITE.with(PROCESS).with(REALTIME), G0 | G0_PROCESS),
+    level(Kind::G1c, WRITE_WRITE.with(WRITE_READ), G0),
+    level(Kind::G1cProcess, WRITE_WRITE.with(WRITE_READ).with(PROCESS), G0 | G0_PROCESS | G1C),
+    level(Kind::G1cRealtime, ALL, G0 | G0_PROCESS | G0_REALTIME | G1C | G1C_PROCESS),
 ];
 
 const NO_PART: u32 = u32::MAX;
@@ -65,7 +73,7 @@ pub(super) fn cycles(graph: &Graph, options: &Options) -> BTreeMap<Kind, Cycles>
     tarjan.components(graph, enabled(ALL, options).reduced(), operations, None, |nodes| {
         components.push(nodes.to_vec())
     });
-    let mut searching = Searching {
+    let mut classifier = Classifier {
         graph,
         options,
         parts: vec![NO_PART; if components.is_empty() { 0 } else { graph.nodes() as usize }],
@@ -75,24 +83,25 @@ pub(super) fn cycles(graph: &Graph, options: &Options) -> BTreeMap<Kind, Cycles>
     };
     for (part, nodes) in components.iter_mut().enumerate() {
         nodes.sort_unstable();
-        searching.component(part as u32, nodes);
+        classifier.classify(part as u32, nodes);
     }
-    searching.found
+    classifier.found
 }
 
-struct Searching<'a> {
+/// Finds the kinds of cycles within each *part*: a strongly connected component by all edges.
+struct Classifier<'a> {
     graph: &'a Graph<'a>,
     options: &'a Options,
-    /// By node: the number of its component by all edges, while that component is searched.
+    /// By node: the number of its part, while that part is searched.
     parts: Vec<u32>,
-    /// Bits of the levels in whose cycles a node is.
+    /// By node: the bits of the levels at which it is in a cycle.
     marks: FxHashMap<u32, u8>,
     tarjan: Tarjan,
     found: BTreeMap<Kind, Cycles>,
 }
 
-impl Searching<'_> {
-    fn component(&mut self, part: u32, nodes: &[u32]) {
+impl Classifier<'_> {
+    fn classify(&mut self, part: u32, nodes: &[u32]) {
         for node in nodes {
             self.parts[*node as usize] = part;
         }
@@ -112,7 +121,7 @@ impl Searching<'_> {
             });
             for component in &mut components {
                 component.sort_unstable();
-                self.judge(bit, level, edges, component);
+                self.add_component(bit, level, edges, component);
             }
         }
         // Reset, so that these nodes do not count as part of the next component.
@@ -121,7 +130,8 @@ impl Searching<'_> {
         }
     }
 
-    fn judge(&mut self, bit: usize, level: &Level, edges: EdgeKinds, nodes: &[u32]) {
+    /// Records a component of one level, unless it contains a cycle that implies this level.
+    fn add_component(&mut self, bit: usize, level: &Level, edges: EdgeKinds, nodes: &[u32]) {
         let marked = |node: &u32| self.marks.get(node).copied().unwrap_or(0);
         let implied = nodes.iter().any(|node| marked(node) & level.implied_by != 0);
         for node in nodes {
@@ -164,15 +174,16 @@ impl Search<'_> {
     /// The shortest cycle, as far as the limit allows; otherwise any cycle. Also returns whether
     /// the search reached the limit.
     fn short_cycle(&self, steps_max: u64) -> (Vec<(u32, Edge)>, bool) {
-        let mut steps = steps_max;
+        let mut steps_left = steps_max;
         let mut best: Option<Vec<(u32, Edge)>> = None;
         let mut unfinished = false;
         for start in self.nodes.iter().filter(|node| self.graph.is_operation(**node)) {
-            let shorter = best.as_ref().map_or(u32::MAX, |best| best.len() as u32);
-            if shorter == 2 {
+            let best_length = best.as_ref().map_or(u32::MAX, |best| best.len() as u32);
+            // No node is its own predecessor, so no cycle is shorter than this.
+            if best_length == 2 {
                 break;
             }
-            match self.through(*start, shorter, &mut steps) {
+            match self.shortest_through(*start, best_length, &mut steps_left) {
                 Ok(Some(cycle)) => best = Some(cycle),
                 Ok(None) => {}
                 Err(LimitReached) => {
@@ -184,39 +195,41 @@ impl Search<'_> {
         (best.unwrap_or_else(|| self.any_cycle()), unfinished)
     }
 
-    /// The shortest cycle through `start` with fewer operations than `shorter`.
-    fn through(
+    /// The shortest cycle through `start` with fewer operations than `length_limit`. This is a 0-1
+    /// breadth-first search: an operation adds 1 to the length of a path, and a barrier adds 0.
+    fn shortest_through(
         &self,
         start: u32,
-        shorter: u32,
-        steps: &mut u64,
+        length_limit: u32,
+        steps_left: &mut u64,
     ) -> Result<Option<Vec<(u32, Edge)>>, LimitReached> {
         let mut parents = Parents::default();
         let mut queue = VecDeque::from([(start, 0u32)]);
-        let mut settled: FxHashMap<u32, u32> = FxHashMap::default();
+        let mut lengths: FxHashMap<u32, u32> = FxHashMap::default();
         while let Some((node, length)) = queue.pop_front() {
-            if settled.get(&node).is_some_and(|known| *known < length) {
+            if lengths.get(&node).is_some_and(|known| *known < length) {
                 continue;
             }
             let mut cursor = EdgeCursor::default();
             while let Some((before, edge)) =
                 self.graph.next_predecessor(node, self.edges, &mut cursor)
             {
-                *steps = steps.checked_sub(1).ok_or(LimitReached)?;
+                *steps_left = steps_left.checked_sub(1).ok_or(LimitReached)?;
                 if !self.has(before) {
                     continue;
                 }
                 let cost = length + u32::from(self.graph.is_operation(before));
                 if before == start {
-                    if cost >= shorter {
+                    if cost >= length_limit {
                         return Ok(None);
                     }
                     return Ok(Some(self.unroll(&parents, start, node, edge)));
                 }
-                if cost >= shorter || settled.get(&before).is_some_and(|known| *known <= cost) {
+                if cost >= length_limit || lengths.get(&before).is_some_and(|known| *known <= cost)
+                {
                     continue;
                 }
-                settled.insert(before, cost);
+                lengths.insert(before, cost);
                 parents.insert(before, (node, edge));
                 if cost == length {
                     queue.push_front((before, cost));

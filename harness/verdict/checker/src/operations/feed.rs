@@ -1,4 +1,7 @@
 //! Pairs invocations with completions, and adds their sends and polls to the tables.
+//!
+//! A *row* is one value at one offset of a key, and the *main* row of a value has its writer
+//! ([`super::logs`]).
 
 use super::ids::{KeyId, OperationId, ProcessId, RowId};
 use super::left_out::{Reason, unknown_move, unknown_value};
@@ -7,13 +10,16 @@ use super::table::{Assignment, Done, DoneKind};
 use super::{Claim, Open, OperationChecker, Process, Via};
 use model::operation::{Atom, Function, MicroOperation, Operation, SendOffset, Shape, Stage};
 
+/// The most empty vectors that are kept for reuse.
+const SPARE_MAX: usize = 1024;
+
 impl OperationChecker {
     /// Checks the next operation of the history.
     pub fn feed(&mut self, operation: &Operation) {
         self.feed_line(operation, self.lines + 1);
     }
 
-    /// The same, with the line of the history at which the operation begins.
+    /// Like [`Self::feed`], with the line of the history at which the operation begins.
     pub fn feed_line(&mut self, operation: &Operation, line: u64) {
         let index = operation.index.unwrap_or(self.lines);
         self.lines += 1;
@@ -21,7 +27,7 @@ impl OperationChecker {
         let Some(process) = operation.process else { return };
         let kind = operation.function.and_then(DoneKind::for_function);
         if process.as_number().is_none() {
-            // Names are compared at the end, when they are known.
+            // Whether this is the nemesis is decided at the end, when the names are known.
             if matches!(kind, Some(DoneKind::Records | DoneKind::Assign | DoneKind::Subscribe)) {
                 self.left_out.add_process(line, process);
             }
@@ -33,7 +39,7 @@ impl OperationChecker {
                     self.left_out.add(line, Reason::Function(function));
                 }
                 None => self.left_out.add(line, Reason::NoFunction),
-                // It has no effect.
+                // `:debug-topic-partitions` has no effect.
                 Some(_) => {}
             }
             return;
@@ -50,17 +56,17 @@ impl OperationChecker {
         }
         let nanoseconds = u64::try_from(operation.time_ns.unwrap_or(0)).unwrap_or(0);
         let at_ms = u32::try_from(nanoseconds / 1_000_000).unwrap_or(u32::MAX);
-        let process = self.process(process);
+        let process = self.ensure_process(process);
         let done = Done::new(index, at_ms, process, stage, kind);
         match (stage, kind) {
             (Stage::Invoke, DoneKind::Records) => self.invoke(operation, &done),
             (Stage::Invoke, _) => self.abandon(process),
             (_, DoneKind::Records) => self.complete(operation, done),
-            _ => self.moved(operation, done),
+            _ => self.complete_move(operation, done),
         }
     }
 
-    fn process(&mut self, number: Atom) -> ProcessId {
+    fn ensure_process(&mut self, number: Atom) -> ProcessId {
         *self.process_index.entry(number).or_insert_with(|| {
             self.processes.push(Process { number, open: None, last: None });
             ProcessId(self.processes.len() as u32 - 1)
@@ -93,12 +99,12 @@ impl OperationChecker {
         let mut done = Done::new(open.index, open.at_ms, process, Stage::Info, DoneKind::Records);
         (done.begin, done.end) = (open.begin, self.epoch);
         let number = self.table.next_id();
-        self.intended(&open.sends, number, SendState::Info);
+        self.add_invoked_sends(&open.sends, number, SendState::Info);
         self.table.push(done);
         self.recycle(open.sends);
     }
 
-    pub(super) fn close(&mut self) {
+    pub(super) fn abandon_all(&mut self) {
         for process in 0..self.processes.len() as u32 {
             self.abandon(ProcessId(process));
         }
@@ -106,25 +112,31 @@ impl OperationChecker {
 
     fn recycle(&mut self, mut sends: Vec<(Atom, Atom)>) {
         sends.clear();
-        if self.spare.len() < 1024 {
+        if self.spare.len() < SPARE_MAX {
             self.spare.push(sends);
         }
     }
 
     /// Adds the sends of an invocation, which have no offsets.
-    fn intended(&mut self, sends: &[(Atom, Atom)], number: OperationId, send_state: SendState) {
+    fn add_invoked_sends(
+        &mut self,
+        sends: &[(Atom, Atom)],
+        number: OperationId,
+        send_state: SendState,
+    ) {
         for (key, value) in sends {
-            let key = self.logs.number(*key);
-            let row = self.logs.get_mut(key).main_of(*value);
-            self.sent(key, row, number, send_state);
+            let key = self.logs.ensure_key(*key);
+            let row = self.logs.get_mut(key).ensure_main(*value);
+            self.add_send(key, row, number, send_state);
         }
     }
 
-    fn sent(&mut self, key: KeyId, row: RowId, number: OperationId, send_state: SendState) {
+    fn add_send(&mut self, key: KeyId, row: RowId, number: OperationId, send_state: SendState) {
         let log = self.logs.get_mut(key);
         let main = log.main(row);
-        self.irregularities.sent_twice += u64::from(!log.sent(main, number, send_state));
-        self.table.sent(key, row);
+        let is_first_send = log.add_send(main, number, send_state);
+        self.irregularities.sent_twice += u64::from(!is_first_send);
+        self.table.add_send(key, row);
     }
 
     fn complete(&mut self, operation: &Operation, mut done: Done) {
@@ -149,17 +161,17 @@ impl OperationChecker {
         let send_state = send_state_of(done.stage);
         if operation.shape != Shape::MicroOperations || operation.micro_operations.is_empty() {
             // The completion does not contain the sends, but the invocation does.
-            self.intended(&sends, number, send_state);
+            self.add_invoked_sends(&sends, number, send_state);
         }
         self.recycle(sends);
-        self.micro_operations(operation, &mut done, number, send_state);
-        self.rebalanced(operation, &mut done);
+        self.add_micro_operations(operation, &mut done, number, send_state);
+        self.add_rebalance(operation, &mut done);
         self.ended_in_epoch |= done.stage == Stage::Ok;
         let number = self.table.push(done);
         self.processes[done.process.index()].last = Some(number);
     }
 
-    fn micro_operations(
+    fn add_micro_operations(
         &mut self,
         operation: &Operation,
         done: &mut Done,
@@ -169,9 +181,9 @@ impl OperationChecker {
         for micro_operation in &operation.micro_operations {
             match *micro_operation {
                 MicroOperation::Send { key, value, offset } => {
-                    let key = self.logs.number(key);
-                    let row = self.sent_at(key, value, offset, number, send_state);
-                    self.sent(key, row, number, send_state);
+                    let key = self.logs.ensure_key(key);
+                    let row = self.ensure_send_row(key, value, offset, number, send_state);
+                    self.add_send(key, row, number, send_state);
                 }
                 MicroOperation::PollPending => done.polls = true,
                 MicroOperation::Poll { first, count } => {
@@ -185,8 +197,9 @@ impl OperationChecker {
         }
     }
 
-    /// The row of a send with its offset.
-    fn sent_at(
+    /// Returns the row of a send. Only an ok send gets its offset now; that of an indeterminate one
+    /// is kept as a claim, until it is known whether the operation took effect.
+    fn ensure_send_row(
         &mut self,
         key: KeyId,
         value: Atom,
@@ -195,19 +208,20 @@ impl OperationChecker {
         send_state: SendState,
     ) -> RowId {
         let offset = match offset {
-            SendOffset::Known(offset) => self.offset(Some(offset)),
+            SendOffset::Known(offset) => self.validate_offset(Some(offset)),
             SendOffset::Absent | SendOffset::Unknown => NO_OFFSET,
         };
         if send_state == SendState::Ok {
-            return self.logs.get_mut(key).row_at(value, offset);
+            return self.logs.get_mut(key).ensure_row(value, offset);
         }
         if send_state == SendState::Info && offset != NO_OFFSET {
             self.claims.push(Claim { key, value, offset, operation: number });
         }
-        self.logs.get_mut(key).main_of(value)
+        self.logs.get_mut(key).ensure_main(value)
     }
 
-    fn offset(&mut self, offset: Option<i64>) -> i64 {
+    /// Returns `NO_OFFSET` for a missing or negative offset, and counts the negative ones.
+    fn validate_offset(&mut self, offset: Option<i64>) -> i64 {
         match offset {
             Some(offset) if offset >= 0 => offset,
             Some(_) => {
@@ -223,46 +237,48 @@ impl OperationChecker {
             return;
         }
         self.polled += records.len() as u64;
-        let key = self.logs.number(key);
+        let key = self.logs.ensure_key(key);
         self.table.begin_batch();
         for record in records {
-            let offset = self.offset(record.offset);
+            let offset = self.validate_offset(record.offset);
             let log = self.logs.get_mut(key);
-            let expected = self.table.expected(log);
+            // Readers usually receive the same sequence of records, which saves a lookup.
+            let expected = self.table.expected_row(log);
             let row = match expected.filter(|row| log.is_at(*row, record.value, offset)) {
                 Some(row) => row,
-                None => log.row_at(record.value, offset),
+                None => log.ensure_row(record.value, offset),
             };
-            log.polled(row, stage == Stage::Ok);
-            self.table.read(log, key, row);
+            log.set_polled(row, stage == Stage::Ok);
+            self.table.add_read(log, key, row);
         }
     }
 
     /// Completes an assign, a subscribe or a crash.
-    fn moved(&mut self, operation: &Operation, mut done: Done) {
+    fn complete_move(&mut self, operation: &Operation, mut done: Done) {
         self.abandon(done.process);
         if done.kind == DoneKind::Subscribe {
             self.options.via = Via::Subscribe;
         }
         let assignment = Assignment {
-            keys: operation.keys.iter().map(|key| self.logs.number(*key)).collect(),
+            keys: operation.keys.iter().map(|key| self.logs.ensure_key(*key)).collect(),
             seek_to_beginning: operation.seek_to_beginning == Some(true),
             rebalanced: self.rebalanced_keys(operation),
         };
         done.end = self.epoch;
-        done.assignment = self.table.assign(assignment);
+        done.assignment = self.table.add_assignment(assignment);
         self.table.push(done);
     }
 
     fn rebalanced_keys(&mut self, operation: &Operation) -> Vec<KeyId> {
         let log = operation.rebalance_log.iter().flatten();
-        log.flat_map(|entry| &entry.keys).map(|key| self.logs.number(*key)).collect()
+        log.flat_map(|entry| &entry.keys).map(|key| self.logs.ensure_key(*key)).collect()
     }
 
-    fn rebalanced(&mut self, operation: &Operation, done: &mut Done) {
+    fn add_rebalance(&mut self, operation: &Operation, done: &mut Done) {
         let rebalanced = self.rebalanced_keys(operation);
         if !rebalanced.is_empty() {
-            done.assignment = self.table.assign(Assignment { rebalanced, ..Default::default() });
+            done.assignment =
+                self.table.add_assignment(Assignment { rebalanced, ..Default::default() });
         }
     }
 
@@ -299,16 +315,16 @@ impl OperationChecker {
         }
         for micro_operation in &operation.micro_operations {
             if let MicroOperation::Send { key, value, offset } = *micro_operation {
-                let key = self.logs.number(key);
-                let row = self.sent_at(key, value, offset, last, SendState::Ok);
+                let key = self.logs.ensure_key(key);
+                let row = self.ensure_send_row(key, value, offset, last, SendState::Ok);
                 let log = self.logs.get_mut(key);
                 let main = log.main(row);
-                log.sent(main, last, SendState::Ok);
+                log.add_send(main, last, SendState::Ok);
             }
         }
         let reads: Vec<(KeyId, RowId)> = self.table.reads(&self.logs, last).collect();
         for (key, row) in reads {
-            self.logs.get_mut(key).polled(row, true);
+            self.logs.get_mut(key).set_polled(row, true);
         }
     }
 }

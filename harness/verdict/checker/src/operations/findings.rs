@@ -84,6 +84,8 @@ impl<'a> FindingBuilder<'a> {
         number.and_then(|number| u32::try_from(number).ok()).unwrap_or(u32::MAX)
     }
 
+    /// The record id of a row: its writer's process as the session, and its value as the sequence.
+    /// `None`: the value was never sent.
     pub(super) fn id(&self, key: KeyId, row: RowId) -> Option<RecordId> {
         let log = self.logs.get(key);
         let writer = log.writer(log.main(row))?;
@@ -148,11 +150,13 @@ impl<'a> FindingBuilder<'a> {
 
     /// A finding names a log and a topic, and Jepsen has only keys. A numeric key is packed into
     /// the log, with an empty topic. Any other key becomes the topic.
-    fn log_and_topic(&self, key: KeyId) -> (LogRef, String) {
+    pub(super) fn log_and_topic(&self, key: KeyId) -> (LogRef, String) {
         let name = self.logs.get(key).key;
-        let log = name.as_number().and_then(log_of_number);
-        let topic = if name.as_number().is_some() { String::new() } else { self.names.show(name) };
-        (log.unwrap_or(LogRef { topic: NO_NUMBER, partition: key.0 }), topic)
+        let fallback = LogRef { topic: NO_NUMBER, partition: key.0 };
+        match name.as_number() {
+            Some(number) => (log_of_number(number).unwrap_or(fallback), String::new()),
+            None => (fallback, self.names.show(name)),
+        }
     }
 
     pub(super) fn finding(&self, kind: Kind, key: KeyId, count: u64, because: String) -> Finding {

@@ -4,7 +4,7 @@
 //! process order is one link per operation. Real time is a chain of *barriers*, one for each epoch:
 //! an operation points to the barrier of the epoch in which it began, and a barrier to the previous
 //! one and to the operations that had ended by then. That gives the reachability of all pairs with
-//! two edges per operation.
+//! two edges per operation. An *epoch* is a tick of the logical clock `OperationChecker::epoch`.
 
 use super::ids::{OperationId, RowId};
 use super::logs::Logs;
@@ -44,7 +44,8 @@ impl EdgeKinds {
     }
 }
 
-/// Its nodes are numbered: first the operations by their ids, then the barriers by their epochs.
+/// The graph's nodes are numbered: first the operations by their ids, then the barriers by their
+/// epochs.
 pub(super) struct Graph<'a> {
     logs: &'a Logs,
     table: &'a Table,
@@ -53,6 +54,7 @@ pub(super) struct Graph<'a> {
     process_before: Vec<OperationId>,
     /// By epoch: the index in the table of the first operation that ended in it.
     ended: Vec<u32>,
+    /// The number of operations, which is also the node of the barrier of epoch 0.
     pub(super) operations: u32,
 }
 
@@ -60,8 +62,8 @@ pub(super) struct Graph<'a> {
 #[derive(Clone, Copy, Default)]
 pub(super) struct EdgeCursor {
     pending: PendingEdges,
-    /// Of an operation: its next send, or its current run of reads. Of a barrier: the next
-    /// operation.
+    /// For an operation, this is the index of its next send or of its current run of reads. For a
+    /// barrier, it is the next operation.
     index: u32,
     /// The number of visited rows of the current run, and the last of them.
     visited: u32,
@@ -89,6 +91,7 @@ impl<'a> Graph<'a> {
     ) -> Graph<'a> {
         let mut last = vec![OperationId::NONE; processes];
         let mut process_before = Vec::with_capacity(table.list.len());
+        // The epochs are `0..=epochs`, and one more entry marks the end of the last one.
         let mut ended = Vec::with_capacity(epochs as usize + 2);
         for (number, done) in table.list.iter().enumerate() {
             while ended.len() <= done.end as usize {
@@ -155,6 +158,7 @@ impl<'a> Graph<'a> {
             cursor.pending = PendingEdges::None;
             if kinds.has(REALTIME) {
                 let begin = self.table.done(operation).begin;
+                // No operation precedes one that began in epoch 0.
                 if begin != NO_BEGIN && begin > 0 {
                     return Some((self.operations + begin, Edge::Realtime));
                 }
@@ -198,7 +202,7 @@ impl<'a> Graph<'a> {
                 let order = &self.orders[run.key.index()];
                 if reduced {
                     let left = run.length() - cursor.visited;
-                    if let Some((steps, row)) = order.ahead(cursor.row, left) {
+                    if let Some((steps, row)) = order.skip_ahead(cursor.row, left) {
                         cursor.visited += steps;
                         cursor.row = row;
                     }

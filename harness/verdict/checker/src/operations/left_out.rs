@@ -7,16 +7,16 @@ use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
 const EXAMPLES_MAX: usize = 3;
-/// Length of an example in characters.
-const EXAMPLE_MAX: usize = 60;
-/// The kinds of operations and micro-operations that are kept to recognise the workload.
+/// The most characters of the history that an example quotes.
+const EXAMPLE_CHARS_MAX: usize = 60;
+/// The most kinds of operations and micro-operations that are kept to recognise the workload.
 const KINDS_MAX: usize = 32;
 
 /// The operations that were left out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NotUnderstood {
     pub count: u64,
-    /// Each with its line and the reason.
+    /// The first few of them, each with its line and the reason.
     pub examples: Vec<String>,
     /// What to do with a history of another workload; `None`: it contains operations of the Kafka
     /// workload.
@@ -36,10 +36,11 @@ pub(super) enum Reason {
 
 #[derive(Default)]
 pub(super) struct LeftOut {
-    /// Operations with a send or a poll.
+    /// The number of operations with a send or a poll.
     pub(super) understood: u64,
     count: u64,
     examples: Vec<(u64, Reason)>,
+    /// The unknown values of `:f`.
     functions: BTreeSet<Atom>,
     /// The first words of unknown micro-operations, such as `append`.
     words: BTreeSet<String>,
@@ -82,8 +83,10 @@ impl LeftOut {
                 self.functions.insert(*function);
             }
             Reason::Value(text) if self.words.len() < KINDS_MAX => {
-                let words = text.split(|c: char| !c.is_alphanumeric() && c != '-');
-                self.words.extend(words.filter(|word| !word.is_empty()).take(1).map(String::from));
+                let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '-');
+                if let Some(first) = words.find(|word| !word.is_empty()) {
+                    self.words.insert(first.to_owned());
+                }
             }
             _ => {}
         }
@@ -92,17 +95,18 @@ impl LeftOut {
         }
     }
 
+    /// Counts an operation of a process whose name is not a number.
     pub(super) fn add_process(&mut self, line: u64, process: Atom) {
-        let known = self.processes.len() < KINDS_MAX || self.processes.contains_key(&process);
-        if known {
+        let has_room = self.processes.len() < KINDS_MAX || self.processes.contains_key(&process);
+        if has_room {
             let first = NamedProcess { operations: 0, first_line: line };
             self.processes.entry(process).or_insert(first).operations += 1;
         }
     }
 
-    /// `None`: nothing was left out.
+    /// Describes the operations that were left out; `None`: there were none.
     pub(super) fn report(&self, names: &Names) -> Option<NotUnderstood> {
-        let short = |text: &str| -> String { text.chars().take(EXAMPLE_MAX).collect() };
+        let short = |text: &str| -> String { text.chars().take(EXAMPLE_CHARS_MAX).collect() };
         let mut count = self.count;
         let mut examples: Vec<String> = self
             .examples
@@ -119,7 +123,7 @@ impl LeftOut {
             .collect();
         for (process, NamedProcess { operations, first_line: line }) in &self.processes {
             let name = names.show(*process);
-            // Its operations are faults, not requests.
+            // The operations of the nemesis are faults, not requests.
             if name.trim_matches([':', '"']) != "nemesis" {
                 count += operations;
                 examples.push(format!("line {line}: the :process {} is no number", short(&name)));

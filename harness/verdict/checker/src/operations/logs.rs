@@ -20,6 +20,7 @@ pub(super) enum SendState {
     Ok,
 }
 
+// The bits of `Row::flags`.
 const SEND_STATE: u32 = 0b11;
 /// Some poll returned it, whatever the outcome of that operation.
 const POLLED: u32 = 1 << 2;
@@ -27,8 +28,9 @@ const POLLED: u32 = 1 << 2;
 const POLLED_OK: u32 = 1 << 3;
 /// A further row of a value, whose `writer` is the main row.
 const FURTHER: u32 = 1 << 4;
-/// Already counted as G1a, and as a precommitted read.
+/// The value was already counted as G1a.
 pub(super) const COUNTED_G1A: u32 = 1 << 5;
+/// The value was already counted as a precommitted read.
 pub(super) const COUNTED_PRECOMMITTED: u32 = 1 << 6;
 
 #[derive(Clone, Copy)]
@@ -39,7 +41,7 @@ pub(super) struct Row {
     writer: u32,
     /// The row that a poll first returned after it.
     pub(super) next: RowId,
-    /// Another row of the same value.
+    /// The next row in the list of all rows of the same value.
     also: RowId,
     flags: u32,
 }
@@ -48,8 +50,9 @@ pub(super) struct Row {
 pub(super) struct Log {
     pub(super) key: Atom,
     pub(super) rows: Vec<Row>,
-    /// By value, for small values: the row plus one.
+    /// By value, for small values: the main row plus one; 0: the value has no entry here.
     dense: Vec<u32>,
+    /// By value, for all other values: the main row.
     sparse: FxHashMap<i64, RowId>,
     /// Further rows, by main row and offset.
     further: FxHashMap<(RowId, i64), RowId>,
@@ -88,15 +91,17 @@ impl Log {
         row
     }
 
-    /// The main row of a value.
-    pub(super) fn main_of(&mut self, value: Atom) -> RowId {
+    /// Returns the main row of a value, and adds it if the value is new.
+    pub(super) fn ensure_main(&mut self, value: Atom) -> RowId {
         let value = value.raw();
         if let Some(row) = self.find(value) {
             return row;
         }
         let row = self.push(value, NO_OFFSET);
+        // The size of `dense` stays proportional to the number of rows.
+        let dense_max = 2 * self.rows.len() + 64;
         match usize::try_from(value) {
-            Ok(at) if at <= 2 * self.rows.len() + 64 => {
+            Ok(at) if at <= dense_max => {
                 if at >= self.dense.len() {
                     self.dense.resize(at + 1, 0);
                 }
@@ -109,16 +114,17 @@ impl Log {
         row
     }
 
-    /// Whether [`Log::row_at`] would return this row.
+    /// Whether [`Log::ensure_row`] would return this row.
     #[inline]
     pub(super) fn is_at(&self, row: RowId, value: Atom, offset: i64) -> bool {
         let row = self.row(row);
         row.value == value.raw() && row.offset == offset
     }
 
-    /// The row of a value at an offset; for an unknown offset, the main row.
-    pub(super) fn row_at(&mut self, value: Atom, offset: i64) -> RowId {
-        let main = self.main_of(value);
+    /// Returns the row of a value at an offset, and adds it if it is new. For an unknown offset,
+    /// that is the main row.
+    pub(super) fn ensure_row(&mut self, value: Atom, offset: i64) -> RowId {
+        let main = self.ensure_main(value);
         let row = &mut self.rows[main.index()];
         if offset == NO_OFFSET || row.offset == offset {
             return main;
@@ -158,7 +164,7 @@ impl Log {
     }
 
     /// All rows of a value, given its main row.
-    pub(super) fn places(&self, main: RowId) -> impl Iterator<Item = RowId> + '_ {
+    pub(super) fn rows_of_value(&self, main: RowId) -> impl Iterator<Item = RowId> + '_ {
         std::iter::successors(Some(main), |row| {
             let also = self.row(*row).also;
             (also != RowId::NONE).then_some(also)
@@ -181,17 +187,23 @@ impl Log {
     }
 
     /// Records a send. `false`: the value was sent before; the more successful outcome counts.
-    pub(super) fn sent(&mut self, main: RowId, writer: OperationId, send_state: SendState) -> bool {
+    pub(super) fn add_send(
+        &mut self,
+        main: RowId,
+        writer: OperationId,
+        send_state: SendState,
+    ) -> bool {
         let before = self.send_state(main);
         let row = &mut self.rows[main.index()];
         if before < send_state {
-            row.flags = row.flags & !SEND_STATE | send_state as u32;
+            row.flags = (row.flags & !SEND_STATE) | send_state as u32;
             row.writer = writer.0;
         }
         before == SendState::Unsent
     }
 
-    pub(super) fn polled(&mut self, row: RowId, ok: bool) {
+    /// Marks a row's value as polled. `ok` is whether the polling operation was ok.
+    pub(super) fn set_polled(&mut self, row: RowId, ok: bool) {
         let main = self.main(row);
         self.rows[main.index()].flags |= if ok { POLLED | POLLED_OK } else { POLLED };
     }
@@ -230,7 +242,7 @@ pub(super) struct Logs {
 }
 
 impl Logs {
-    pub(super) fn number(&mut self, key: Atom) -> KeyId {
+    pub(super) fn ensure_key(&mut self, key: Atom) -> KeyId {
         *self.index.entry(key).or_insert_with(|| {
             self.list.push(Log::new(key));
             KeyId(self.list.len() as u32 - 1)

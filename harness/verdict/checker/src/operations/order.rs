@@ -1,4 +1,7 @@
-//! The version order of each log. Positions are dense, so gaps between offsets do not count.
+//! The version order of each log: the order of its records by offset.
+//!
+//! A *row* is one value at one offset ([`super::logs`]). Its *position* is the rank of its offset
+//! among the known offsets of the log, so gaps between offsets do not count.
 
 use super::OperationChecker;
 use super::ids::{OperationId, RowId};
@@ -12,14 +15,14 @@ pub(super) struct Order {
     /// Position of each row; `NO_POSITION` for rows without an offset.
     position: Vec<u32>,
     /// By position: the row that represents it.
-    picks: Vec<RowId>,
+    representatives: Vec<RowId>,
     /// By position: the operation whose write determines the order of writers. `NONE`: there is no
     /// writer, or the value also has an earlier position.
     writers: Vec<OperationId>,
     /// All rows with an offset, sorted by offset.
     sorted: Vec<RowId>,
-    /// By row, see [`NextStep`].
-    onward: Vec<NextStep>,
+    /// One entry for each row.
+    next_steps: Vec<NextStep>,
 }
 
 /// Properties of reading a row and then its `next` row, as readers without lag do.
@@ -51,27 +54,27 @@ impl Order {
         });
         let mut order = Order {
             position: vec![NO_POSITION; log.rows.len()],
-            picks: Vec::new(),
+            representatives: Vec::new(),
             writers: Vec::new(),
             sorted,
-            onward: Vec::new(),
+            next_steps: Vec::new(),
         };
         for row in &order.sorted {
             let offset = log.row(*row).offset;
-            if order.picks.last().is_none_or(|pick| log.row(*pick).offset != offset) {
-                order.picks.push(*row);
+            if order.representatives.last().is_none_or(|last| log.row(*last).offset != offset) {
+                order.representatives.push(*row);
             }
-            order.position[row.index()] = order.picks.len() as u32 - 1;
+            order.position[row.index()] = order.representatives.len() as u32 - 1;
         }
         order.set_writers(log);
-        order.set_onward(log);
+        order.set_next_steps(log);
         order
     }
 
     fn set_writers(&mut self, log: &Log) {
-        self.writers = vec![OperationId::NONE; self.picks.len()];
-        for (position, pick) in self.picks.iter().enumerate() {
-            let main = log.main(*pick);
+        self.writers = vec![OperationId::NONE; self.representatives.len()];
+        for (position, row) in self.representatives.iter().enumerate() {
+            let main = log.main(*row);
             let Some(Extent { first, .. }) = self.extent(log, main) else { continue };
             if first as usize == position
                 && let Some(writer) = log.writer(main)
@@ -81,19 +84,20 @@ impl Order {
         }
     }
 
-    fn set_onward(&mut self, log: &Log) {
+    fn set_next_steps(&mut self, log: &Log) {
         let implies = log.row_ids().map(|row| self.implies(log, row));
-        self.onward = implies.map(|implied| NextStep { implied, straight: 0 }).collect();
-        for position in (1..self.picks.len()).rev() {
-            let (row, next) = (self.picks[position - 1], self.picks[position]);
-            let is_next = log.row(row).next == next && self.onward[row.index()].implied;
+        self.next_steps = implies.map(|implied| NextStep { implied, straight: 0 }).collect();
+        for position in (1..self.representatives.len()).rev() {
+            let (row, next) = (self.representatives[position - 1], self.representatives[position]);
+            let is_next = log.row(row).next == next && self.next_steps[row.index()].implied;
             if is_next && log.send_state(log.main(next)) != SendState::Fail {
-                let straight = self.onward[next.index()].straight;
-                self.onward[row.index()].straight = straight.saturating_add(1);
+                let straight = self.next_steps[next.index()].straight;
+                self.next_steps[row.index()].straight = straight.saturating_add(1);
             }
         }
     }
 
+    /// Computes [`NextStep::implied`] for a row.
     fn implies(&self, log: &Log, row: RowId) -> bool {
         let next = log.row(row).next;
         if next == RowId::NONE {
@@ -103,7 +107,7 @@ impl Order {
             return false;
         };
         let is_write = |row: RowId, position: u32| {
-            self.pick(position) == row && self.writer_at(position) != OperationId::NONE
+            self.row_at(position) == row && self.writer_at(position) != OperationId::NONE
         };
         own < after && is_write(row, own) && is_write(next, after)
     }
@@ -112,15 +116,19 @@ impl Order {
     /// write-write dependencies.
     #[inline]
     pub(super) fn is_implied(&self, row: RowId) -> bool {
-        self.onward[row.index()].implied
+        self.next_steps[row.index()].implied
     }
 
-    /// Skips rows that add no dependency: how many of the `left` rows read after this one have
-    /// consecutive positions, are implied and are not of a failed send; and the last of them.
+    /// Skips up to `left` rows after this one that add no dependency: they have consecutive
+    /// positions, are implied, and are not of a failed send. Returns their number and the last of
+    /// them; `None`: no row can be skipped.
     #[inline]
-    pub(super) fn ahead(&self, row: RowId, left: u32) -> Option<(u32, RowId)> {
-        let steps = u32::from(self.onward[row.index()].straight).min(left);
-        (steps > 0).then(|| (steps, self.picks[(self.position[row.index()] + steps) as usize]))
+    pub(super) fn skip_ahead(&self, row: RowId, left: u32) -> Option<(u32, RowId)> {
+        let steps = u32::from(self.next_steps[row.index()].straight).min(left);
+        if steps == 0 {
+            return None;
+        }
+        Some((steps, self.row_at(self.position[row.index()] + steps)))
     }
 
     pub(super) fn position(&self, row: RowId) -> Option<u32> {
@@ -128,14 +136,14 @@ impl Order {
         (position != NO_POSITION).then_some(position)
     }
 
-    pub(super) fn pick(&self, position: u32) -> RowId {
-        self.picks[position as usize]
+    pub(super) fn row_at(&self, position: u32) -> RowId {
+        self.representatives[position as usize]
     }
 
     /// The positions of a value, given its main row; `None`: its offset is unknown.
     pub(super) fn extent(&self, log: &Log, main: RowId) -> Option<Extent> {
         let mut extent: Option<Extent> = None;
-        for row in log.places(main) {
+        for row in log.rows_of_value(main) {
             let Some(position) = self.position(row) else { continue };
             let known = extent.get_or_insert(Extent { first: position, last: position });
             known.first = known.first.min(position);
@@ -146,7 +154,7 @@ impl Order {
 
     /// The distance in positions between two rows; `None`: the offset of one of them is unknown.
     #[inline]
-    pub(super) fn step(&self, from: RowId, to: RowId) -> Option<i64> {
+    pub(super) fn distance(&self, from: RowId, to: RowId) -> Option<i64> {
         Some(i64::from(self.position(to)?) - i64::from(self.position(from)?))
     }
 
@@ -154,7 +162,7 @@ impl Order {
     /// `None`: one of them has no writer.
     pub(super) fn write_before(&self, log: &Log, main: RowId) -> Option<u32> {
         let first = self.extent(log, main)?.first;
-        if log.main(self.pick(first)) != main || self.writer_at(first) == OperationId::NONE {
+        if log.main(self.row_at(first)) != main || self.writer_at(first) == OperationId::NONE {
             return None;
         }
         let earlier = &self.writers[..first as usize];
@@ -177,7 +185,7 @@ impl Order {
 impl OperationChecker {
     /// Determines which indeterminate operations took effect, and adds the offsets that were
     /// reported to them.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn resolve_indeterminate(&mut self) {
         for number in self.table.ids() {
             if self.table.done(number).stage == Stage::Info {
                 let read = self.table.sends(number).iter().any(|sent| {
@@ -189,7 +197,7 @@ impl OperationChecker {
         }
         for claim in std::mem::take(&mut self.claims) {
             if self.table.done(claim.operation).committed {
-                self.logs.get_mut(claim.key).row_at(claim.value, claim.offset);
+                self.logs.get_mut(claim.key).ensure_row(claim.value, claim.offset);
             }
         }
     }

@@ -1,8 +1,10 @@
 //! Findings about reads, about the order of reads and sends, and about stuck readers.
+//!
+//! A *step* leads from one record that a process read or sent to its next one ([`super::walk`]).
 
 use super::Cleanup;
 use super::findings::{FindingBuilder, capital, offsets, stage};
-use super::record_findings::removable;
+use super::record_findings::is_removable;
 use super::report::Answer;
 use super::stuck::Stuck;
 use super::walk::{BadReads, Step, Steps, Tally};
@@ -36,12 +38,16 @@ impl FindingBuilder<'_> {
         Answer { count: reads.count, findings: findings.collect(), ..Answer::default() }
     }
 
+    /// Creates the findings for the wrong steps of one kind.
     pub(super) fn steps(&self, kind: Kind, steps: Steps) -> Answer {
-        let findings = steps.kept.iter().map(|(step, tally)| self.step(kind, step, tally));
-        let mut answer = Answer { findings: findings.collect(), ..Answer::default() };
-        answer.count = steps.count;
-        let skip = matches!(kind, Kind::PollSkip | Kind::IntPollSkip) && steps.count > 0;
-        match self.options.cleanup.filter(|_| skip) {
+        let findings = steps.kept.iter().map(|(step, tally)| self.step_finding(kind, step, tally));
+        let mut answer =
+            Answer { count: steps.count, findings: findings.collect(), ..Answer::default() };
+        let has_skips = matches!(kind, Kind::PollSkip | Kind::IntPollSkip) && steps.count > 0;
+        if !has_skips {
+            return answer;
+        }
+        match self.options.cleanup {
             Some(Cleanup::Compact) => {
                 answer.unknown = Some("compaction may have removed the skipped records".into());
             }
@@ -64,21 +70,24 @@ impl FindingBuilder<'_> {
         all_kept
             && steps.kept.iter().all(|(step, tally)| {
                 let order = &self.orders[step.key.index()];
-                let last = order.position(step.to).and_then(|to| to.checked_sub(1));
-                let last = last.and_then(|last| self.offset(step.key, order.pick(last)));
-                last.is_some_and(|last| removable(&beginnings, step.key, tally.operation, last))
+                let last_skipped = order.position(step.to).and_then(|to| to.checked_sub(1));
+                last_skipped
+                    .and_then(|position| self.offset(step.key, order.row_at(position)))
+                    .is_some_and(|offset| {
+                        is_removable(&beginnings, step.key, tally.operation, offset)
+                    })
             })
     }
 
-    fn step(&self, kind: Kind, step: &Step, tally: &Tally) -> Finding {
+    fn step_finding(&self, kind: Kind, step: &Step, tally: &Tally) -> Finding {
         let key = step.key;
         let mut text = self.step_text(kind, step, tally);
         if tally.count > 1 {
             text += &format!(" {} did so.", count_of(tally.count, "operation"));
         }
         let mut finding = self.finding(kind, key, tally.count, capital(text));
-        let ends = (self.offset(key, step.from), self.offset(key, step.to));
-        (finding.first_offset, finding.last_offset) = (ends.0.min(ends.1), ends.0.max(ends.1));
+        let (from, to) = (self.offset(key, step.from), self.offset(key, step.to));
+        (finding.first_offset, finding.last_offset) = (from.min(to), from.max(to));
         finding.ids.extend(self.id(key, step.from));
         finding.ids.extend(self.id(key, step.to));
         let sends =
@@ -115,17 +124,17 @@ impl FindingBuilder<'_> {
             ),
             _ => format!("{after} sent {from} to {key} and then {to}."),
         };
-        format!("{text}{}", self.between(step))
+        format!("{text}{}", self.skipped_text(step))
     }
 
-    /// The records that were skipped.
-    fn between(&self, step: &Step) -> String {
+    /// A sentence about the records that a step skipped; empty if there are none.
+    fn skipped_text(&self, step: &Step) -> String {
         let order = &self.orders[step.key.index()];
         let (from, to) = match (order.position(step.from), order.position(step.to)) {
             (Some(from), Some(to)) if from + 1 < to => (from, to),
             _ => return String::new(),
         };
-        let (first, last) = (order.pick(from + 1), order.pick(to - 1));
+        let (first, last) = (order.row_at(from + 1), order.row_at(to - 1));
         let count = u64::from(to - from - 1);
         let place = offsets(self.offset(step.key, first), self.offset(step.key, last));
         let value = self.value(step.key, first);

@@ -1,4 +1,7 @@
 //! Findings about missing records, duplicates, phantoms, and offsets with different values.
+//!
+//! A *row* is one value at one offset of a key, and the *main* row of a value has its writer
+//! ([`super::logs`]). A *position* is the rank of an offset ([`super::order`]).
 
 use super::Cleanup;
 use super::findings::{FindingBuilder, offsets};
@@ -10,6 +13,11 @@ use crate::prose::{count_of, them, were};
 use model::finding::{Finding, Kind};
 use model::operation::Stage;
 use rustc_hash::{FxHashMap, FxHashSet};
+
+/// The most offsets or values that one finding names.
+const ROWS_SHOWN_MAX: usize = 8;
+/// The most other keys that the finding of a phantom names.
+const KEYS_SHOWN_MAX: usize = 3;
 
 /// A record that no poll returned.
 #[derive(Clone, Copy)]
@@ -71,16 +79,19 @@ impl FindingBuilder<'_> {
         self.missing(Kind::Unseen, &missing_records)
     }
 
+    /// The records of a key that took effect and that no poll returned, although an ok poll
+    /// returned a later one.
     fn lost_in(&self, key: KeyId, beginnings: &Beginnings) -> Option<MissingRecords> {
         let log = self.logs.get(key);
         let order = &self.orders[key.index()];
         let read = log.mains().filter(|main| log.is_polled_ok(*main));
-        let (bound, highest) =
+        let (highest_position, highest) =
             read.filter_map(|main| Some((order.extent(log, main)?.first, main))).max()?;
         let missing = log
             .mains()
             .filter(|main| {
-                let passed = order.extent(log, *main).is_some_and(|extent| extent.last <= bound);
+                let passed =
+                    order.extent(log, *main).is_some_and(|extent| extent.last <= highest_position);
                 let committed = |writer| self.table.done(writer).committed;
                 let took_effect = log.send_state(*main) == SendState::Ok
                     || log.writer(*main).is_some_and(committed);
@@ -88,9 +99,10 @@ impl FindingBuilder<'_> {
             })
             .map(|main| self.missing_record(key, log, main, beginnings))
             .collect();
-        // The row at the bound's own position, which a reader received.
-        let row = order.pick(bound);
-        sorted(key, missing, Some(if log.main(row) == highest { row } else { highest }))
+        // A duplicated value has several rows. Prefer its row at that position.
+        let row = order.row_at(highest_position);
+        let bound = if log.main(row) == highest { row } else { highest };
+        sorted(key, missing, Some(bound))
     }
 
     fn missing_record(
@@ -106,13 +118,14 @@ impl FindingBuilder<'_> {
             Some(Cleanup::Compact) => true,
             Some(Cleanup::Delete) => {
                 let writer = log.writer(main).unwrap_or(OperationId(0));
-                self.offset(key, main).is_some_and(|at| removable(beginnings, key, writer, at))
+                self.offset(key, main).is_some_and(|at| is_removable(beginnings, key, writer, at))
             }
         };
         MissingRecord { position, main, send_state: log.send_state(main), excused }
     }
 
-    /// Empty unless retention may remove records, because only then the start of a log matters.
+    /// Finds the reads that started at the beginning of a log. The result is empty unless retention
+    /// may remove records, because only then the start of a log matters.
     pub(super) fn beginnings(&self) -> Beginnings {
         let mut beginnings = Beginnings::default();
         if self.options.cleanup != Some(Cleanup::Delete) {
@@ -148,7 +161,7 @@ impl FindingBuilder<'_> {
         let certain = all().count() as u64 - excused;
         answer.count = if certain > 0 { certain } else { excused };
         if excused > 0 {
-            let removed = format!("{} {}", self.remover(), count_of(excused, "record"));
+            let removed = format!("{} {}", self.removal_text(), count_of(excused, "record"));
             answer.unknown = (certain == 0).then(|| removed.clone());
             answer.note = (certain > 0).then(|| format!("not counted: {removed}"));
         }
@@ -184,19 +197,22 @@ impl FindingBuilder<'_> {
             ),
         };
         let rest = match (kind, in_key.bound) {
-            (Kind::LostWrite, Some(bound)) => format!(
-                "No poll returned {}, but {} read a later record: {}.",
-                them(count),
-                self.readers
-                    .get(&(key, bound))
-                    .map_or_else(|| "a reader".into(), |reader| self.operation(*reader)),
-                self.place(key, bound)
-            ),
+            (Kind::LostWrite, Some(bound)) => {
+                let reader = match self.readers.get(&(key, bound)) {
+                    Some(reader) => self.operation(*reader),
+                    None => "a reader".to_owned(),
+                };
+                let later = self.place(key, bound);
+                format!(
+                    "No poll returned {}, but {reader} read a later record: {later}.",
+                    them(count)
+                )
+            }
             _ => format!("No poll returned {}.", them(count)),
         };
         let mut because = format!("{sent}. {rest}");
         if first.excused {
-            because += &format!(" But {} {}.", self.remover(), them(count));
+            because += &format!(" But {} {}.", self.removal_text(), them(count));
         }
         let mut finding = self.finding(kind, key, count, because);
         finding.first_offset = self.offset(key, first.main);
@@ -219,7 +235,7 @@ impl FindingBuilder<'_> {
     }
 
     /// The possible cause of the removal, as the beginning of a sentence.
-    fn remover(&self) -> &'static str {
+    fn removal_text(&self) -> &'static str {
         match self.options.cleanup {
             Some(Cleanup::Compact) => "compaction may have removed",
             _ => {
@@ -234,7 +250,8 @@ impl FindingBuilder<'_> {
         let mut kept = Vec::new();
         for key in self.logs.keys() {
             let log = self.logs.get(key);
-            for main in log.mains().filter(|main| log.places(*main).nth(1).is_some()) {
+            let has_second_row = |main: &RowId| log.rows_of_value(*main).nth(1).is_some();
+            for main in log.mains().filter(has_second_row) {
                 answer.count += 1;
                 if kept.len() < self.options.findings_max {
                     kept.push((key, main));
@@ -243,7 +260,7 @@ impl FindingBuilder<'_> {
         }
         let rows: Vec<(KeyId, RowId)> = kept
             .iter()
-            .flat_map(|(key, main)| self.logs.get(*key).places(*main).map(|row| (*key, row)))
+            .flat_map(|(key, main)| self.logs.get(*key).rows_of_value(*main).map(|row| (*key, row)))
             .collect();
         self.find_readers(&rows);
         answer.findings = kept.iter().map(|(key, main)| self.duplicate(*key, *main)).collect();
@@ -252,10 +269,10 @@ impl FindingBuilder<'_> {
 
     fn duplicate(&self, key: KeyId, main: RowId) -> Finding {
         let log = self.logs.get(key);
-        let mut rows: Vec<RowId> = log.places(main).collect();
+        let mut rows: Vec<RowId> = log.rows_of_value(main).collect();
         rows.sort_unstable_by_key(|row| log.row(*row).offset);
         let shown: Vec<String> =
-            rows.iter().take(8).map(|row| log.row(*row).offset.to_string()).collect();
+            rows.iter().take(ROWS_SHOWN_MAX).map(|row| log.row(*row).offset.to_string()).collect();
         let more = rows.len().saturating_sub(shown.len());
         let more = if more > 0 { format!(" and {more} more") } else { String::new() };
         let because = format!(
@@ -269,9 +286,9 @@ impl FindingBuilder<'_> {
         finding.last_offset = rows.last().map(|row| log.row(*row).offset);
         finding.ids.extend(self.id(key, main));
         finding.evidence.extend(self.send_evidence(key, main));
-        finding
-            .evidence
-            .extend(rows.iter().take(8).filter_map(|row| self.read_evidence(key, *row)));
+        finding.evidence.extend(
+            rows.iter().take(ROWS_SHOWN_MAX).filter_map(|row| self.read_evidence(key, *row)),
+        );
         finding
     }
 
@@ -299,7 +316,7 @@ impl FindingBuilder<'_> {
         let offset = log.row(rows[0]).offset;
         let values: Vec<String> = rows
             .iter()
-            .take(8)
+            .take(ROWS_SHOWN_MAX)
             .map(|row| {
                 let by = match self.readers.get(&(key, *row)) {
                     Some(reader) => format!("polled by {}", self.operation(*reader)),
@@ -352,7 +369,7 @@ impl FindingBuilder<'_> {
             .keys()
             .filter(|other| *other != key && self.logs.get(*other).was_sent(log.atom(main)))
             .map(|other| self.key(other))
-            .take(3)
+            .take(KEYS_SHOWN_MAX)
             .collect();
         let elsewhere = match elsewhere.len() {
             0 => "no client sent it".to_owned(),
@@ -375,7 +392,7 @@ impl FindingBuilder<'_> {
 
 /// Whether every later read from the beginning of the log started above this offset, so that
 /// retention may have removed its record.
-pub(super) fn removable(
+pub(super) fn is_removable(
     beginnings: &Beginnings,
     key: KeyId,
     operation: OperationId,

@@ -5,7 +5,7 @@ use super::findings::FindingBuilder;
 use super::graph::Graph;
 use super::logs::{Logs, SendState};
 use super::order::orders;
-use super::stuck::stuck;
+use super::stuck::find_stuck;
 use super::walk::walk;
 use super::{OperationChecker, OperationReport, Options, Via};
 use crate::prose::count_of;
@@ -53,7 +53,7 @@ const PROVEN: [Kind; 3] =
     [Kind::InconsistentOffsets, Kind::NonmonotonicSend, Kind::IntNonmonotonicSend];
 
 /// Why Kafka allows a kind of anomaly; `None`: it does not.
-fn allowed(kind: Kind, options: &Options) -> Option<&'static str> {
+fn why_allowed(kind: Kind, options: &Options) -> Option<&'static str> {
     match kind {
         Kind::IntSendSkip => {
             Some("allowed: records of other writers may be between those of a Kafka transaction")
@@ -76,8 +76,9 @@ fn allowed(kind: Kind, options: &Options) -> Option<&'static str> {
     }
 }
 
+/// Runs all checks on a history that has ended.
 pub(super) fn report(mut checker: OperationChecker, names: &Names) -> OperationReport {
-    checker.settle();
+    checker.resolve_indeterminate();
     let orders = orders(&checker.logs);
     let processes = checker.processes.len();
     let kept_max = checker.options.findings_max;
@@ -87,7 +88,7 @@ pub(super) fn report(mut checker: OperationChecker, names: &Names) -> OperationR
     let polls_min = checker.options.stuck_polls_min;
     let found_stuck = match checker.cut {
         Some(_) => Vec::new(),
-        None => stuck(&checker.logs, &checker.table, &orders, &walked, polls_min),
+        None => find_stuck(&checker.logs, &checker.table, &orders, &walked, polls_min),
     };
     let counts = counts(&checker.logs, checker.polled);
     let not_understood = checker.left_out.report(names);
@@ -120,7 +121,7 @@ pub(super) fn report(mut checker: OperationChecker, names: &Names) -> OperationR
                 let findings = found.kept.iter().map(|cycle| builder.cycle(kind, cycle)).collect();
                 Answer { count: found.count, findings, ..Answer::default() }
             }
-            _ => builder.steps(kind, walked.steps(kind)),
+            _ => builder.steps(kind, walked.take_steps(kind)),
         };
         checks.push(check(kind, answer, &checker, no_answer));
     }
@@ -143,6 +144,7 @@ fn has_no_evidence(checker: &OperationChecker, counts: &Counts) -> bool {
     }
 }
 
+/// Finds the cycles of each kind, in two searches if [`Options::reads_apart`] is set.
 fn all_cycles(graph: &Graph<'_>, options: &Options) -> BTreeMap<Kind, Cycles> {
     let mut found = cycles(graph, options);
     if options.reads_apart {
@@ -152,8 +154,8 @@ fn all_cycles(graph: &Graph<'_>, options: &Options) -> BTreeMap<Kind, Cycles> {
     found
 }
 
-/// `no_answer`: why the history proves neither that there are anomalies of this kind nor that there
-/// are none.
+/// Gives an answer its verdict. `no_answer` is why the history proves neither that there are
+/// anomalies of this kind nor that there are none.
 fn check(kind: Kind, answer: Answer, checker: &OperationChecker, no_answer: Option<&str>) -> Check {
     let name = kind.as_str().to_owned();
     let is_proven = answer.count > 0 && PROVEN.contains(&kind);
@@ -164,10 +166,11 @@ fn check(kind: Kind, answer: Answer, checker: &OperationChecker, no_answer: Opti
     let unknown = answer.unknown.or_else(|| why_reads_are_missing(kind, checker));
     let (verdict, because) = if answer.count == 0 {
         match unknown {
+            // A truncated history is not searched for stuck readers, so 0 proves nothing.
             Some(because) if kind == Kind::Stuck => (CheckVerdict::Unknown, Some(because)),
             _ => (CheckVerdict::Valid, answer.note),
         }
-    } else if let Some(because) = allowed(kind, &checker.options) {
+    } else if let Some(because) = why_allowed(kind, &checker.options) {
         (CheckVerdict::Valid, Some(because.to_owned()))
     } else if unknown.is_some() {
         (CheckVerdict::Unknown, unknown)

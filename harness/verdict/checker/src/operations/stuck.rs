@@ -4,6 +4,9 @@
 //! Only readers with a certain position are checked: after the last record that they received, or
 //! at the beginning after a seek. Only an assignment shows a reader's keys, so group members are
 //! not checked.
+//!
+//! A *row* is one value at one offset of a key, and the *main* row of a value has its writer
+//! ([`super::logs`]). Positions are ranks of offsets ([`super::order`]).
 
 use super::ids::{KeyId, OperationId, ProcessId, RowId};
 use super::logs::{Log, Logs, SendState};
@@ -14,7 +17,7 @@ use model::operation::Stage;
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 
-/// One reader and one key.
+/// A reader that is stuck in one key.
 pub(super) struct Stuck {
     pub(super) process: ProcessId,
     pub(super) key: KeyId,
@@ -29,37 +32,40 @@ pub(super) struct Stuck {
     pub(super) poll: OperationId,
 }
 
+/// The assignment of a process, and its current series of empty polls.
 #[derive(Clone, Default)]
 struct Reader {
     /// By key: whether the reader started at the beginning of the log.
     keys: FxHashMap<KeyId, bool>,
+    /// The number of consecutive empty polls.
     polls: u64,
-    /// When the last empty polls began.
+    /// The epochs in which the last `polls_min` of them began.
     begins: VecDeque<u32>,
     /// The last empty poll.
     poll: Option<OperationId>,
 }
 
 impl Reader {
-    fn stop(&mut self) {
+    fn reset_empty_polls(&mut self) {
         self.polls = 0;
         self.begins.clear();
     }
 
-    fn follow(&mut self, table: &Table, number: OperationId, done: &Done, polls_min: usize) {
+    fn apply(&mut self, table: &Table, number: OperationId, done: &Done, polls_min: usize) {
         if done.kind != DoneKind::Records {
-            self.stop();
-            self.moved(table, done);
+            self.reset_empty_polls();
+            self.apply_assignment(table, done);
             return;
         }
         if !done.polls && done.stage == Stage::Ok {
             return;
         }
         let rebalanced = table.assignment(done);
-        let found = !table.runs(number).is_empty();
-        let nothing = done.polls && done.stage == Stage::Ok && !found && rebalanced.is_none();
-        if !nothing || done.begin == NO_BEGIN {
-            self.stop();
+        let has_records = !table.runs(number).is_empty();
+        let is_empty_poll =
+            done.polls && done.stage == Stage::Ok && !has_records && rebalanced.is_none();
+        if !is_empty_poll || done.begin == NO_BEGIN {
+            self.reset_empty_polls();
             if rebalanced.is_some() || done.stage == Stage::Info {
                 self.keys.clear();
             }
@@ -73,7 +79,7 @@ impl Reader {
         }
     }
 
-    fn moved(&mut self, table: &Table, done: &Done) {
+    fn apply_assignment(&mut self, table: &Table, done: &Done) {
         let assignment = table.assignment(done);
         let (Some(assignment), DoneKind::Assign, Stage::Ok) = (assignment, done.kind, done.stage)
         else {
@@ -91,7 +97,8 @@ impl Reader {
     }
 }
 
-pub(super) fn stuck(
+/// Finds the readers whose last `polls_min` or more polls were empty although there were records.
+pub(super) fn find_stuck(
     logs: &Logs,
     table: &Table,
     orders: &[Order],
@@ -101,7 +108,7 @@ pub(super) fn stuck(
     let mut readers = vec![Reader::default(); walked.positions.len()];
     for number in table.ids() {
         let done = table.done(number);
-        readers[done.process.index()].follow(table, number, done, polls_min);
+        readers[done.process.index()].apply(table, number, done, polls_min);
     }
     let ends: Vec<Option<u32>> =
         logs.list.iter().zip(orders).map(|(log, order)| last_acknowledged(log, order)).collect();
@@ -144,12 +151,13 @@ fn behind(
     let log = logs.get(key);
     let position = match after {
         Some(row) => i64::from(order.position(row)?),
+        // It started at the beginning of the log, before position 0.
         None if reader.keys[&key] => -1,
         None => return None,
     };
     let begin = *reader.begins.front()?;
     let mut count = 0;
-    // Each with its position.
+    // The first and the last of those records, each with its position.
     let mut lowest = (u32::MAX, RowId::NONE);
     let mut highest = (0, RowId(0));
     for main in log.mains().filter(|main| log.send_state(*main) == SendState::Ok) {
@@ -165,14 +173,6 @@ fn behind(
     if count == 0 {
         return None;
     }
-    Some(Stuck {
-        process,
-        key,
-        after,
-        first: lowest.1,
-        last: highest.1,
-        count,
-        polls: reader.polls,
-        poll: reader.poll?,
-    })
+    let ((_, first), (_, last)) = (lowest, highest);
+    Some(Stuck { process, key, after, first, last, count, polls: reader.polls, poll: reader.poll? })
 }

@@ -1,14 +1,18 @@
 //! All completed operations in the order of completion, reduced to what the checks need.
+//!
+//! A *row* is one value at one offset of a key, and the *main* row of a value has its writer
+//! ([`super::logs`]).
 
 use super::ids::{KeyId, OperationId, ProcessId, RowId};
 use super::logs::{Log, Logs};
 use model::operation::{Function, Stage};
 use std::ops::Range;
 
-/// The operation has no invocation, so its real-time order is unknown.
+/// The `begin` of an operation without an invocation: its real-time order is unknown.
 pub(super) const NO_BEGIN: u32 = u32::MAX;
 const NO_ASSIGNMENT: u32 = u32::MAX;
 
+/// A completed operation.
 #[derive(Clone, Copy)]
 pub(super) struct Done {
     /// Its `:index`, or its line in the history.
@@ -23,7 +27,7 @@ pub(super) struct Done {
     /// operation.
     sends_end: u32,
     reads_end: u32,
-    /// Index into `assignments`.
+    /// An index into `assignments`, or `NO_ASSIGNMENT`.
     pub(super) assignment: u32,
     pub(super) stage: Stage,
     pub(super) kind: DoneKind,
@@ -35,7 +39,7 @@ pub(super) struct Done {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DoneKind {
-    /// send, poll, txn
+    /// A send, a poll or a transaction.
     Records,
     Assign,
     Subscribe,
@@ -63,7 +67,8 @@ pub(super) struct Assignment {
     pub(super) rebalanced: Vec<KeyId>,
 }
 
-/// `length` rows starting at `row`, each the `next` of the previous one.
+/// Records that a poll returned in sequence: `length` rows starting at `row`, each the `next` of
+/// the previous one.
 #[derive(Clone, Copy)]
 pub(super) struct Run {
     pub(super) key: KeyId,
@@ -88,24 +93,26 @@ pub(super) struct Table {
 }
 
 impl Table {
-    pub(super) fn sent(&mut self, key: KeyId, row: RowId) {
+    pub(super) fn add_send(&mut self, key: KeyId, row: RowId) {
         self.sends.push(Sent { key, row });
     }
 
-    /// Starts a new batch.
+    /// Starts a new batch: the records that one poll returned for one key.
     pub(super) fn begin_batch(&mut self) {
         self.last = RowId::NONE;
     }
 
-    /// The row that other polls returned next.
+    /// The row that earlier polls returned after the current batch's last row.
     #[inline]
-    pub(super) fn expected(&self, log: &Log) -> Option<RowId> {
+    pub(super) fn expected_row(&self, log: &Log) -> Option<RowId> {
         let last = log.rows.get(self.last.index())?;
         (last.next != RowId::NONE).then_some(last.next)
     }
 
+    /// Adds a polled row to the current batch. It extends the current run if it is the `next` of
+    /// the last row, and starts a new run otherwise.
     #[inline]
-    pub(super) fn read(&mut self, log: &mut Log, key: KeyId, row: RowId) {
+    pub(super) fn add_read(&mut self, log: &mut Log, key: KeyId, row: RowId) {
         if self.last != RowId::NONE {
             let next = &mut log.rows[self.last.index()].next;
             if *next == RowId::NONE {
@@ -142,7 +149,7 @@ impl Table {
         number
     }
 
-    pub(super) fn assign(&mut self, assignment: Assignment) -> u32 {
+    pub(super) fn add_assignment(&mut self, assignment: Assignment) -> u32 {
         self.assignments.push(assignment);
         self.assignments.len() as u32 - 1
     }

@@ -1,4 +1,8 @@
 //! One pass over all operations that compares their reads and sends with the order of the logs.
+//!
+//! A *row* is one value at one offset of a key ([`super::logs`]). A *step* leads from one row that
+//! a process read or sent to its next one of that key. It is wrong unless it advances by exactly
+//! one position in the log.
 
 use super::ids::{KeyId, OperationId, RowId};
 use super::logs::{COUNTED_G1A, COUNTED_PRECOMMITTED, Logs, SendState};
@@ -9,7 +13,7 @@ use model::operation::Stage;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
-/// Two consecutive rows in a wrong order, independent of the number of operations with them.
+/// Two rows of a key that a process read or sent one after the other.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Step {
     pub(super) key: KeyId,
@@ -17,10 +21,12 @@ pub(super) struct Step {
     pub(super) to: RowId,
 }
 
-/// The first operations with a wrong step, and the number of operations with it.
+/// Where a wrong step first occurred, and how often it occurred.
 #[derive(Clone, Copy)]
 pub(super) struct Tally {
+    /// The operation with the step's first row.
     pub(super) before: OperationId,
+    /// The operation with its second row, which may be the same one.
     pub(super) operation: OperationId,
     pub(super) count: u64,
 }
@@ -57,7 +63,7 @@ pub(super) struct WalkResult {
 }
 
 impl WalkResult {
-    pub(super) fn steps(&mut self, kind: Kind) -> Steps {
+    pub(super) fn take_steps(&mut self, kind: Kind) -> Steps {
         self.steps.remove(&kind).unwrap_or_default()
     }
 }
@@ -114,10 +120,10 @@ pub(super) fn walk(
         let done = table.done(number);
         match done.kind {
             DoneKind::Records => {
-                walk.reads(number, done);
-                walk.sends(number, done);
+                walk.check_reads(number, done);
+                walk.check_sends(number, done);
             }
-            _ => walk.moved(done),
+            _ => walk.apply_assignment(done),
         }
     }
     walk.walked
@@ -125,7 +131,7 @@ pub(super) fn walk(
 
 impl Walk<'_> {
     /// Forgets the positions in keys that the assignment omits, and all of them after a seek.
-    fn moved(&mut self, done: &Done) {
+    fn apply_assignment(&mut self, done: &Done) {
         let Some(assignment) = self.table.assignment(done) else { return };
         let positions = &mut self.walked.positions[done.process.index()];
         for key in &assignment.rebalanced {
@@ -141,7 +147,7 @@ impl Walk<'_> {
         }
     }
 
-    fn reads(&mut self, number: OperationId, done: &Done) {
+    fn check_reads(&mut self, number: OperationId, done: &Done) {
         let rebalanced = self.table.assignment(done).map_or(&[][..], |given| &given.rebalanced);
         for key in rebalanced {
             self.walked.positions[done.process.index()].remove(key);
@@ -149,19 +155,20 @@ impl Walk<'_> {
         self.touched.clear();
         let sends = self.table.sends(number);
         for run in self.table.runs(number) {
-            self.read(number, done, run.key, run.row, rebalanced);
+            self.check_read(number, done, run.key, run.row, rebalanced);
             let writes_there = sends.iter().any(|sent| sent.key == run.key);
             let (mut row, mut left) = (run.row, run.length() - 1);
             while left > 0 {
                 let order = &self.orders[run.key.index()];
-                // Steps of one position each, to records that may be read.
-                if !writes_there && let Some((steps, last)) = order.ahead(row, left) {
+                // Correct steps to records whose sends did not fail need no check, unless the
+                // operation may have written those records itself.
+                if !writes_there && let Some((steps, last)) = order.skip_ahead(row, left) {
                     (row, left) = (last, left - steps);
                     self.visits[run.key.index()].last = row;
                     continue;
                 }
                 (row, left) = (self.logs.get(run.key).row(row).next, left - 1);
-                self.read(number, done, run.key, row, rebalanced);
+                self.check_read(number, done, run.key, row, rebalanced);
             }
         }
         if done.stage != Stage::Ok {
@@ -174,7 +181,7 @@ impl Walk<'_> {
     }
 
     #[inline]
-    fn read(
+    fn check_read(
         &mut self,
         number: OperationId,
         done: &Done,
@@ -182,8 +189,9 @@ impl Walk<'_> {
         row: RowId,
         rebalanced: &[KeyId],
     ) {
-        self.bad_reads(number, done, key, row);
+        self.add_bad_reads(number, done, key, row);
         let visit = &mut self.visits[key.index()];
+        // If the operation has read this key before, the step lies within the operation.
         if visit.mark == number.0 {
             let from = std::mem::replace(&mut visit.last, row);
             if rebalanced.is_empty() || !rebalanced.contains(&key) {
@@ -191,7 +199,7 @@ impl Walk<'_> {
                     skip: Some(Kind::IntPollSkip),
                     backward: Kind::IntNonmonotonicPoll,
                 };
-                self.step(kinds, Step { key, from, to: row }, number, number);
+                self.check_step(kinds, Step { key, from, to: row }, number, number);
             }
             return;
         }
@@ -200,12 +208,12 @@ impl Walk<'_> {
         let position = self.walked.positions[done.process.index()].get(&key);
         if let Some((from, before)) = position.copied() {
             let kinds = StepKinds { skip: Some(Kind::PollSkip), backward: Kind::NonmonotonicPoll };
-            self.step(kinds, Step { key, from, to: row }, before, number);
+            self.check_step(kinds, Step { key, from, to: row }, before, number);
         }
     }
 
     #[inline]
-    fn bad_reads(&mut self, number: OperationId, done: &Done, key: KeyId, row: RowId) {
+    fn add_bad_reads(&mut self, number: OperationId, done: &Done, key: KeyId, row: RowId) {
         let log = self.logs.get_mut(key);
         let main = log.main(row);
         let bad = BadRead { key, main, reader: number };
@@ -220,7 +228,7 @@ impl Walk<'_> {
         }
     }
 
-    fn sends(&mut self, number: OperationId, done: &Done) {
+    fn check_sends(&mut self, number: OperationId, done: &Done) {
         let sends = self.table.sends(number);
         if sends.is_empty() {
             return;
@@ -236,7 +244,7 @@ impl Walk<'_> {
                     backward: Kind::IntNonmonotonicSend,
                 };
                 let step = Step { key: sent.key, from, to: sent.row };
-                self.step(kinds, step, number, number);
+                self.check_step(kinds, step, number, number);
             } else {
                 *visit = Visit { mark, first: sent.row, last: sent.row };
                 self.touched.push(sent.key);
@@ -252,16 +260,23 @@ impl Walk<'_> {
             if let Some((from, before)) = before {
                 let step = Step { key, from, to: first };
                 let kinds = StepKinds { skip: None, backward: Kind::NonmonotonicSend };
-                self.step(kinds, step, before, number);
+                self.check_step(kinds, step, before, number);
             }
         }
     }
 
-    /// Compares a step with the order of the log.
+    /// Compares a step with the order of the log, and records it if it is wrong.
     #[inline]
-    fn step(&mut self, kinds: StepKinds, step: Step, before: OperationId, operation: OperationId) {
-        let delta = self.orders[step.key.index()].step(step.from, step.to).unwrap_or(1);
-        let kind = match delta {
+    fn check_step(
+        &mut self,
+        kinds: StepKinds,
+        step: Step,
+        before: OperationId,
+        operation: OperationId,
+    ) {
+        let order = &self.orders[step.key.index()];
+        let Some(distance) = order.distance(step.from, step.to) else { return };
+        let kind = match distance {
             1 => return,
             2.. => kinds.skip,
             _ => Some(kinds.backward),

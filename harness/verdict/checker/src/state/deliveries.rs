@@ -2,7 +2,7 @@
 //!
 //! Offsets alone overstate the size of such a log, because many of them are markers.
 
-/// One count is kept for so many records.
+/// The number of records between two entries of `steps`.
 const STEP: u64 = 64;
 
 #[derive(Default)]
@@ -22,7 +22,7 @@ impl Deliveries {
         }
     }
 
-    /// At least so many of the records are at this offset or below it.
+    /// A lower bound for the number of records at this offset or below it.
     pub(crate) fn up_to(&self, offset: i64) -> u64 {
         self.steps.partition_point(|step| *step <= offset) as u64 * STEP
     }

@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 /// The end of an indeterminate commit: a broker that was stalled may still apply it, also after
 /// later commits.
 const NEVER: u64 = u64::MAX;
+/// The number of earlier generations whose owners are kept. Members no longer join older ones.
+const GENERATIONS_KEPT: i32 = 8;
 
 /// A commit of one log's offset that may be in force.
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +62,7 @@ pub(crate) struct SecondOwner {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Copied {
     pub(crate) offset: i64,
+    /// The slot of the output record.
     pub(crate) output: u32,
     /// The number of inputs of this log so far, according to the group's state.
     pub(crate) count: Option<u64>,
@@ -73,6 +76,7 @@ pub(crate) struct GroupLog {
     pub(crate) copies: Vec<Copied>,
     /// The lowest offset that a member received.
     pub(crate) polled_from: Option<i64>,
+    /// The commits that may still be in force.
     pub(crate) commits: Vec<Commit>,
     pub(crate) lost: Vec<Backward>,
     pub(crate) regressed: Vec<Backward>,
@@ -89,6 +93,7 @@ pub(crate) struct Group {
     pub(crate) name: String,
     pub(crate) commits: Commits,
     pub(crate) logs: BTreeMap<u32, GroupLog>,
+    /// By generation and log: the first member that it was assigned to.
     owners: BTreeMap<(i32, u32), Session>,
     pub(crate) doubles: Vec<SecondOwner>,
     /// When a transaction with its offsets was last confirmed as committed.
@@ -106,13 +111,14 @@ struct PendingOffset {
 pub(crate) struct Groups {
     pub(crate) list: Vec<Group>,
     by_name: BTreeMap<String, usize>,
+    /// By session: the index of its group.
     members: FxHashMap<u32, usize>,
     /// Whether the history has generations.
     pub(crate) has_generations: bool,
     /// Whether the history has the counts of a group with state.
     pub(crate) has_state: bool,
     /// By session and transaction: offsets that are committed with it.
-    in_transaction: FxHashMap<(u32, u64), Vec<PendingOffset>>,
+    pending_offsets: FxHashMap<(u32, u64), Vec<PendingOffset>>,
 }
 
 impl Groups {
@@ -120,7 +126,7 @@ impl Groups {
         self.list.is_empty()
     }
 
-    pub(crate) fn opened(&mut self, reader: Session, settings: Option<&GroupSettings>) {
+    pub(crate) fn add_member(&mut self, reader: Session, settings: Option<&GroupSettings>) {
         let Some(settings) = settings else { return };
         let next = self.list.len();
         let index = *self.by_name.entry(settings.name.clone()).or_insert(next);
@@ -146,31 +152,38 @@ impl Groups {
         self.members.get(&reader.0).map(|index| &mut self.list[*index])
     }
 
-    fn log_of(&mut self, reader: Session, log: u32) -> Option<&mut GroupLog> {
+    /// The state of a log in a reader's group; `None`: the reader is in no group.
+    fn ensure_log(&mut self, reader: Session, log: u32) -> Option<&mut GroupLog> {
         self.group_of(reader).map(|group| group.logs.entry(log).or_default())
     }
 
-    pub(crate) fn named(&mut self, name: &str, log: u32) -> Option<&mut GroupLog> {
+    pub(crate) fn ensure_log_by_name(&mut self, name: &str, log: u32) -> Option<&mut GroupLog> {
         let index = *self.by_name.get(name)?;
         Some(self.list[index].logs.entry(log).or_default())
     }
 
-    /// A member received records, the first one at this offset.
-    pub(crate) fn polled(&mut self, reader: Session, log: u32, offset: i64) {
-        if let Some(state) = self.log_of(reader, log) {
+    /// Records that a member received records, the first one at this offset.
+    pub(crate) fn add_poll(&mut self, reader: Session, log: u32, offset: i64) {
+        if let Some(state) = self.ensure_log(reader, log) {
             state.polled_from = Some(state.polled_from.map_or(offset, |from| from.min(offset)));
         }
     }
 
-    /// A member moved its position. If that is below the committed offset, its next commit may be,
-    /// too.
-    pub(crate) fn moved(&mut self, reader: Session, log: u32, offset: i64) {
-        if let Some(state) = self.log_of(reader, log) {
+    /// Records that a member moved its position. If that is below the committed offset, its next
+    /// commit may be, too.
+    pub(crate) fn add_seek(&mut self, reader: Session, log: u32, offset: i64) {
+        if let Some(state) = self.ensure_log(reader, log) {
             state.was_moved |= state.committed.is_some_and(|committed| offset < committed);
         }
     }
 
-    pub(crate) fn joined(&mut self, reader: Session, generation: i32, logs: &[u32], at_ms: u32) {
+    pub(crate) fn add_assignment(
+        &mut self,
+        reader: Session,
+        generation: i32,
+        logs: &[u32],
+        at_ms: u32,
+    ) {
         self.has_generations = true;
         let Some(group) = self.group_of(reader) else { return };
         for log in logs {
@@ -180,27 +193,33 @@ impl Groups {
                 group.doubles.push(SecondOwner { log: *log, generation, owners, at_ms });
             }
         }
-        // Members no longer join old generations.
-        let oldest = generation.saturating_sub(8);
+        let oldest = generation.saturating_sub(GENERATIONS_KEPT);
         group.owners.retain(|(generation, _), _| *generation >= oldest);
     }
 
-    pub(crate) fn processed(&mut self, reader: Session, log: u32, from: i64, to: i64, at_ms: u32) {
+    pub(crate) fn add_processed(
+        &mut self,
+        reader: Session,
+        log: u32,
+        from: i64,
+        to: i64,
+        at_ms: u32,
+    ) {
         if from < to
-            && let Some(state) = self.log_of(reader, log)
+            && let Some(state) = self.ensure_log(reader, log)
         {
             state.process(from, to, reader, at_ms);
         }
     }
 
-    pub(crate) fn copied(&mut self, reader: Session, log: u32, copied: Copied) {
+    pub(crate) fn add_copy(&mut self, reader: Session, log: u32, copied: Copied) {
         self.has_state |= copied.count.is_some();
-        if let Some(state) = self.log_of(reader, log) {
+        if let Some(state) = self.ensure_log(reader, log) {
             state.copies.push(copied);
         }
     }
 
-    pub(crate) fn commit_began(
+    pub(crate) fn begin_commit(
         &mut self,
         reader: Session,
         number: u64,
@@ -216,40 +235,34 @@ impl Groups {
                 ended_ns: None,
                 is_acknowledged: false,
             };
-            if let Some(state) = self.log_of(reader, *log) {
+            if let Some(state) = self.ensure_log(reader, *log) {
                 state.commits.push(commit);
             }
         }
     }
 
-    pub(crate) fn commit_ended(
-        &mut self,
-        reader: Session,
-        number: u64,
-        ending: Ending,
-        now_ns: u64,
-    ) {
+    pub(crate) fn end_commit(&mut self, reader: Session, number: u64, ending: Ending, now_ns: u64) {
         let Some(group) = self.group_of(reader) else { return };
         for state in group.logs.values_mut() {
-            state.commit_ended(reader, number, ending, now_ns);
+            state.end_commit(reader, number, ending, now_ns);
         }
     }
 
-    /// Offsets that are committed if the transaction commits.
-    pub(crate) fn in_transaction(
+    /// Stores offsets that are committed if the transaction commits.
+    pub(crate) fn add_pending_offsets(
         &mut self,
         session: Session,
         transaction: u64,
         reader: Session,
         offsets: &[(u32, i64)],
     ) {
-        let waiting = self.in_transaction.entry((session.0, transaction)).or_default();
+        let waiting = self.pending_offsets.entry((session.0, transaction)).or_default();
         let wait =
             |(log, offset): &(u32, i64)| PendingOffset { reader, log: *log, offset: *offset };
         waiting.extend(offsets.iter().map(wait));
     }
 
-    pub(crate) fn transaction_ended(
+    pub(crate) fn end_transaction(
         &mut self,
         session: Session,
         transaction: u64,
@@ -257,13 +270,13 @@ impl Groups {
         began_ns: u64,
         now_ns: u64,
     ) {
-        let Some(waiting) = self.in_transaction.remove(&(session.0, transaction)) else { return };
+        let Some(waiting) = self.pending_offsets.remove(&(session.0, transaction)) else { return };
         for PendingOffset { reader, log, offset } in waiting {
             // No other commit has such a high number.
             let number = u64::MAX - transaction;
-            self.commit_began(reader, number, &[(log, offset)], began_ns);
-            if let Some(state) = self.log_of(reader, log) {
-                state.commit_ended(reader, number, ending, now_ns);
+            self.begin_commit(reader, number, &[(log, offset)], began_ns);
+            if let Some(state) = self.ensure_log(reader, log) {
+                state.end_commit(reader, number, ending, now_ns);
             }
             if ending == Ending::Committed
                 && let Some(group) = self.group_of(reader)
@@ -281,7 +294,7 @@ impl GroupLog {
         self.processed.insert(from, to);
     }
 
-    fn commit_ended(&mut self, reader: Session, number: u64, ending: Ending, now_ns: u64) {
+    fn end_commit(&mut self, reader: Session, number: u64, ending: Ending, now_ns: u64) {
         let is_ending = |commit: &Commit| {
             commit.reader == reader && commit.number == number && commit.ended_ns.is_none()
         };
@@ -297,7 +310,13 @@ impl GroupLog {
         self.commits[at].ended_ns = Some(now_ns);
         self.commits[at].is_acknowledged = true;
         self.is_verified = Some(false);
-        let this = self.commits[at];
+        let commit = self.commits[at];
+        self.apply_acknowledged(commit, now_ns);
+    }
+
+    /// Makes an acknowledged commit the current one, and records a regression if it is lower than
+    /// an earlier one.
+    fn apply_acknowledged(&mut self, this: Commit, now_ns: u64) {
         self.committed = Some(this.offset);
         let ended_before = |commit: &&Commit| {
             commit.is_acknowledged && commit.ended_ns.is_some_and(|ended| ended < this.began_ns)
@@ -317,28 +336,34 @@ impl GroupLog {
         });
     }
 
-    /// The coordinator returned a committed offset; the request was sent after `asked_ns`.
-    pub(crate) fn seen(&mut self, offset: Option<i64>, asked_ns: u64, now_ns: u64) {
+    /// Compares the committed offset that the coordinator returned with the commits, and records a
+    /// loss if none of them explains it. The request was sent after `asked_ns`.
+    pub(crate) fn check_committed(&mut self, offset: Option<i64>, asked_ns: u64, now_ns: u64) {
         self.committed = offset.or(self.committed);
-        let is_past = |commit: &&Commit| {
+        let was_acknowledged_before = |commit: &&Commit| {
             commit.is_acknowledged && commit.ended_ns.is_some_and(|ended| ended < asked_ns)
         };
         let mut acknowledged = self.commits.iter().filter(|commit| commit.is_acknowledged);
-        if self.is_verified.is_some() && acknowledged.all(|commit| is_past(&commit)) {
+        if self.is_verified.is_some() && acknowledged.all(|commit| was_acknowledged_before(&commit))
+        {
             self.is_verified = Some(true);
         }
         if self.was_moved {
             return;
         }
-        let latest = self.commits.iter().filter(is_past).max_by_key(|commit| commit.began_ns);
+        let latest = self
+            .commits
+            .iter()
+            .filter(was_acknowledged_before)
+            .max_by_key(|commit| commit.began_ns);
         let Some(&before) = latest else { return };
-        // Every commit that had not completed when that one began may have been applied after it.
-        let may_be = |commit: &&Commit| {
+        // Every commit that had not completed when `before` began may have been applied after it.
+        let explains_offset = |commit: &&Commit| {
             Some(commit.offset) == offset
                 && (is_same(commit, &before)
                     || commit.ended_ns.is_none_or(|ended| ended >= before.began_ns))
         };
-        if let Some(in_force) = self.commits.iter().find(may_be) {
+        if let Some(in_force) = self.commits.iter().find(explains_offset) {
             // The group continues there, so that its next commit may be lower than the acknowledged
             // one.
             self.was_moved = in_force.ended_ns == Some(NEVER) && in_force.offset < before.offset;

@@ -6,13 +6,14 @@ const GAP_MS: u32 = 100;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct InFlight {
+    /// The number of sends without an outcome.
     open: u32,
-    /// From the start of the first send to the last outcome.
+    /// Each period lasts from its first send to its last outcome.
     periods: Vec<(u32, u32)>,
 }
 
 impl InFlight {
-    pub(crate) fn sent(&mut self, now_ms: u32) {
+    pub(crate) fn begin_send(&mut self, now_ms: u32) {
         let continues = |(_, end_ms): &(u32, u32)| now_ms.saturating_sub(*end_ms) < GAP_MS;
         if self.open == 0 && !self.periods.last().is_some_and(continues) {
             self.periods.push((now_ms, now_ms));
@@ -20,7 +21,7 @@ impl InFlight {
         self.open += 1;
     }
 
-    pub(crate) fn answered(&mut self, now_ms: u32) {
+    pub(crate) fn end_send(&mut self, now_ms: u32) {
         self.open = self.open.saturating_sub(1);
         if let Some((_, end_ms)) = self.periods.last_mut() {
             *end_ms = now_ms.max(*end_ms);
@@ -31,7 +32,9 @@ impl InFlight {
     pub(crate) fn periods_ms(&self, history_end_ms: u64) -> Vec<(u64, u64)> {
         let periods = self.periods.iter().map(|(from, to)| (u64::from(*from), u64::from(*to)));
         let mut periods: Vec<(u64, u64)> = periods.collect();
-        if let Some((_, end_ms)) = periods.last_mut().filter(|_| self.open > 0) {
+        if self.open > 0
+            && let Some((_, end_ms)) = periods.last_mut()
+        {
             *end_ms = history_end_ms.max(*end_ms);
         }
         periods
@@ -46,17 +49,17 @@ mod tests {
     fn a_period_lasts_from_the_first_send_to_the_last_outcome() {
         let mut log = InFlight::default();
         assert!(log.periods_ms(9_000).is_empty());
-        log.sent(1_000);
-        log.sent(1_500);
-        log.answered(1_600);
-        log.answered(2_000);
+        log.begin_send(1_000);
+        log.begin_send(1_500);
+        log.end_send(1_600);
+        log.end_send(2_000);
         // A gap of 99 ms, and one of 100 ms.
-        log.sent(2_099);
-        log.answered(2_100);
-        log.sent(2_200);
-        log.answered(2_300);
+        log.begin_send(2_099);
+        log.end_send(2_100);
+        log.begin_send(2_200);
+        log.end_send(2_300);
         assert_eq!(log.periods_ms(9_000), [(1_000, 2_100), (2_200, 2_300)]);
-        log.sent(3_000);
+        log.begin_send(3_000);
         assert_eq!(log.periods_ms(9_000), [(1_000, 2_100), (2_200, 2_300), (3_000, 9_000)]);
     }
 }

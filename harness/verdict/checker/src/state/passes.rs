@@ -1,4 +1,6 @@
 //! The positions of readers in each pass, and the offsets that a pass covers.
+//!
+//! A *pass* is one read of a reader through its logs. Logs are given by their index in the checker.
 
 use model::history::{PassKind, Session};
 use rustc_hash::FxHashMap;
@@ -18,6 +20,7 @@ pub(crate) struct Position {
     pub(crate) polled_ms: u32,
 }
 
+/// The offsets of one log that a pass has read.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Coverage {
     /// The log was assigned to the pass.
@@ -35,7 +38,7 @@ pub(crate) struct Coverage {
 }
 
 impl Coverage {
-    /// The reader continues at an offset, as one of its events explains.
+    /// Records that the reader continues at an offset, as one of its events explains.
     fn continue_at(&mut self, offset: i64) {
         if !self.is_assigned {
             self.is_assigned = true;
@@ -48,8 +51,8 @@ impl Coverage {
 }
 
 impl Position {
-    /// The reader received the record at an offset. Returns the expected offset if that is known
-    /// and different.
+    /// Moves past a received record. Returns the expected offset if that is known and is not the
+    /// record's.
     pub(crate) fn advance(&mut self, offset: i64) -> Option<i64> {
         let expected = self.next.filter(|next| *next != offset);
         if self.next.is_none() {
@@ -68,22 +71,25 @@ pub(crate) struct Pass {
     pub(crate) kind: PassKind,
     /// Its index among all passes; `u16::MAX` if it does not fit.
     pub(crate) ordinal: u16,
-    /// Its bit in masks of final passes.
+    /// Its bit in masks of final passes; `None`: it is not final, or has no bit.
     pub(crate) bit: Option<u8>,
     /// `None`: its begin was not recorded.
     pub(crate) began_ms: Option<u32>,
     pub(crate) ended: bool,
     pub(crate) ended_ms: Option<u32>,
+    /// The reader reported the pass as complete when it ended.
     pub(crate) complete: bool,
+    /// The position in each log, by the index of the log.
     positions: Vec<Position>,
 }
 
 impl Pass {
+    /// The mask of final passes that contains only this pass; 0 if it has no bit.
     pub(crate) fn finals(&self) -> u16 {
         self.bit.map_or(0, |bit| 1 << bit)
     }
 
-    pub(crate) fn position(&mut self, log: u32) -> &mut Position {
+    pub(crate) fn position_mut(&mut self, log: u32) -> &mut Position {
         let index = log as usize;
         if index >= self.positions.len() {
             self.positions.resize(index + 1, Position::default());
@@ -95,13 +101,16 @@ impl Pass {
         &self.positions
     }
 
-    pub(crate) fn assigned(&mut self, logs: &[(u32, Option<i64>)], at_ms: u32) {
+    /// Replaces the assignment. Each log has its first offset, or `None` for the log's beginning.
+    pub(crate) fn assign(&mut self, logs: &[(u32, Option<i64>)], at_ms: u32) {
         let before: Vec<Option<i64>> =
             self.positions.iter_mut().map(|position| position.next.take()).collect();
         for (log, from) in logs {
-            let position = self.position(*log);
+            let position = self.position_mut(*log);
+            let previous = before.get(*log as usize).copied().flatten();
+            let next = Some(from.unwrap_or(0));
             // An assignment at the current position does not move the reader.
-            if before.get(*log as usize).copied().flatten() != Some(from.unwrap_or(0)) {
+            if previous != next {
                 position.moved_ms = at_ms;
             }
             match from {
@@ -109,18 +118,18 @@ impl Pass {
                 // It starts again, and reads the offsets that it had skipped.
                 None => position.coverage = Coverage { is_assigned: true, ..Coverage::default() },
             }
-            position.next = Some(from.unwrap_or(0));
+            position.next = next;
             position.from_start = from.is_none();
         }
     }
 
     pub(crate) fn forget_position(&mut self, log: u32) {
-        self.position(log).next = None;
+        self.position_mut(log).next = None;
     }
 
-    /// The reader recorded that its position changed.
-    pub(crate) fn moved_to(&mut self, log: u32, offset: Option<i64>, at_ms: u32) {
-        let position = self.position(log);
+    /// Applies a seek or a reset that the reader recorded. `None`: the new offset is unknown.
+    pub(crate) fn move_to(&mut self, log: u32, offset: Option<i64>, at_ms: u32) {
+        let position = self.position_mut(log);
         // A seek to the current position is not progress.
         if position.next != offset {
             position.moved_ms = at_ms;
@@ -132,8 +141,8 @@ impl Pass {
         position.from_start = false;
     }
 
-    pub(crate) fn reached_end(&mut self, log: u32, offset: i64) {
-        let position = self.position(log);
+    pub(crate) fn set_end(&mut self, log: u32, offset: i64) {
+        let position = self.position_mut(log);
         if !position.coverage.is_assigned {
             position.coverage.continue_at(offset);
         }
@@ -144,13 +153,16 @@ impl Pass {
 #[derive(Default)]
 pub(crate) struct Passes {
     pub(crate) list: Vec<Pass>,
+    /// By reader and number of the pass: its index in `list`.
     by_name: FxHashMap<(u32, u32), usize>,
+    /// The bits that final passes have taken.
     bits_used: u16,
 }
 
 impl Passes {
-    /// The index of a reader's pass. A pass without a recorded begin is a live one.
-    pub(crate) fn index(&mut self, reader: Session, number: u32) -> usize {
+    /// Returns the index of a reader's pass, and adds the pass if it is new. A pass without a
+    /// recorded begin is a live one.
+    pub(crate) fn ensure_pass(&mut self, reader: Session, number: u32) -> usize {
         if let Some(index) = self.by_name.get(&(reader.0, number)) {
             return *index;
         }
@@ -171,12 +183,12 @@ impl Passes {
         index
     }
 
-    /// The reader of the pass with this ordinal.
+    /// The reader of the pass with this ordinal; `Session(u32::MAX)` if there is no such pass.
     pub(crate) fn reader_of(&self, ordinal: u16) -> Session {
         self.list.get(usize::from(ordinal)).map_or(Session(u32::MAX), |pass| pass.reader)
     }
 
-    pub(crate) fn free_bit(&mut self) -> Option<u8> {
+    pub(crate) fn take_free_bit(&mut self) -> Option<u8> {
         let bit = self.bits_used.trailing_ones() as u8;
         if bit >= 16 {
             return None;
@@ -185,8 +197,8 @@ impl Passes {
         Some(bit)
     }
 
-    /// Releases the bits of incomplete passes. Their records still count as read, but not by a
-    /// final pass.
+    /// Releases the bits of incomplete passes, and returns them as a mask. Their records still
+    /// count as read, but not by a final pass.
     pub(crate) fn release_bits(&mut self) -> u16 {
         let mut released = 0;
         for pass in self.list.iter_mut().filter(|pass| pass.ended && !pass.complete) {

@@ -1,8 +1,11 @@
 //! The state of share groups (KIP-932), from the events of their members: which records they have
 //! finished with, and which of those were delivered again.
 //!
-//! Guarantees: a delivery follows a confirmation only if it was requested after it. Memory grows
-//! with the changes of leaders and with the acknowledgements that failed, and not with the records.
+//! A *confirmation* is a broker's successful response to a member's acknowledgement.
+//!
+//! Guarantees: a delivery counts as later than a confirmation only if the member requested it after
+//! that confirmation. Memory grows with the changes of leaders and with the acknowledgements that
+//! failed, and not with the records.
 
 use super::offset_set::OffsetSet;
 use model::history::{AcknowledgedRange, AcquiredRange, Session};
@@ -11,7 +14,7 @@ use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 /// A delivery counts towards the limit even if no member receives it, because the broker or the
-/// member exits first. This many of them for one record are no surprise.
+/// member exits first. The checker allows for this many such deliveries of one record.
 const UNSEEN_DELIVERIES: u16 = 2;
 /// Confirmations of this age are merged with their neighbours. Requests that were sent before them
 /// got their responses long ago.
@@ -19,7 +22,7 @@ const MERGED_AFTER_NS: u64 = 60_000_000_000;
 
 /// A response that a member received.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Answered {
+pub(crate) struct Response {
     pub(crate) reader: Session,
     pub(crate) broker: i32,
     pub(crate) at_ns: u64,
@@ -31,8 +34,8 @@ pub(crate) struct Redelivery {
     pub(crate) from: i64,
     pub(crate) to: i64,
     /// Their own confirmation, or a later one of the same broker if theirs was merged.
-    pub(crate) confirmation: Answered,
-    pub(crate) delivery: Answered,
+    pub(crate) confirmation: Response,
+    pub(crate) delivery: Response,
 }
 
 /// The state of one log within one share group.
@@ -41,12 +44,12 @@ pub(crate) struct ShareLog {
     /// Records that a member has accepted or rejected, whether or not the broker learned of it, or
     /// that had their last permitted delivery.
     pub(crate) finished: OffsetSet,
-    /// Records that a member received at most [`UNSEEN_DELIVERIES`] before their last permitted
-    /// delivery.
+    /// Records that a member received with at most [`UNSEEN_DELIVERIES`] permitted deliveries left.
     near_limit: OffsetSet,
     /// Disjoint ranges that were accepted or rejected: their end and their first confirmation, by
     /// their start.
-    confirmed: BTreeMap<i64, (i64, Answered)>,
+    confirmed: BTreeMap<i64, (i64, Response)>,
+    /// When `confirmed` was last merged.
     merged_ns: u64,
     pub(crate) redeliveries: Vec<Redelivery>,
     /// When the first acknowledgement was confirmed.
@@ -72,7 +75,7 @@ pub(crate) struct ShareGroups {
 }
 
 impl ShareGroups {
-    pub(crate) fn subscribed(&mut self, reader: Session, settings: &ShareGroupSettings) {
+    pub(crate) fn add_member(&mut self, reader: Session, settings: &ShareGroupSettings) {
         let known = self.list.iter().position(|group| group.settings.name == settings.name);
         let index = known.unwrap_or_else(|| {
             self.list.push(ShareGroup { settings: settings.clone(), logs: BTreeMap::new() });
@@ -90,16 +93,16 @@ impl ShareGroups {
         self.members.get(&reader.0).copied()
     }
 
-    fn log_of(&mut self, reader: Session, log: u32) -> Option<&mut ShareLog> {
+    fn ensure_log(&mut self, reader: Session, log: u32) -> Option<&mut ShareLog> {
         let index = self.index_of(reader)?;
         Some(self.list[index].logs.entry(log).or_default())
     }
 
-    /// A member received records for a request that was sent after `asked_ns`.
-    pub(crate) fn acquired(
+    /// Applies the records that a member acquired with a request that was sent after `asked_ns`.
+    pub(crate) fn add_delivery(
         &mut self,
         log: u32,
-        delivery: Answered,
+        delivery: Response,
         asked_ns: u64,
         ranges: &[AcquiredRange],
     ) {
@@ -107,35 +110,37 @@ impl ShareGroups {
         let group = &mut self.list[index];
         let state = group.logs.entry(log).or_default();
         for &AcquiredRange { from, to, delivery_count } in ranges {
-            match group.settings.delivery_count_limit.saturating_sub(delivery_count) {
+            let limit = group.settings.delivery_count_limit;
+            let deliveries_left = limit.saturating_sub(delivery_count);
+            match deliveries_left {
                 0 => state.finished.insert(from, to),
                 1..=UNSEEN_DELIVERIES => state.near_limit.insert(from, to),
                 _ => {}
             }
-            let earlier = state.confirmed_within(from, to).into_iter();
-            for (from, to, confirmation) in
-                earlier.filter(|(.., answered)| answered.at_ns < asked_ns)
-            {
-                state.redeliveries.push(Redelivery { from, to, confirmation, delivery });
+            for (first, end, confirmation) in state.confirmed_within(from, to) {
+                if confirmation.at_ns < asked_ns {
+                    let again = Redelivery { from: first, to: end, confirmation, delivery };
+                    state.redeliveries.push(again);
+                }
             }
         }
     }
 
-    pub(crate) fn acknowledge_began(
+    pub(crate) fn begin_acknowledge(
         &mut self,
         reader: Session,
         log: u32,
         broker: i32,
         ranges: &[AcknowledgedRange],
     ) {
-        let Some(state) = self.log_of(reader, log) else { return };
+        let Some(state) = self.ensure_log(reader, log) else { return };
         let completing: Vec<_> =
             ranges.iter().filter(|range| range.r#type.completes()).copied().collect();
         completing.iter().for_each(|range| state.finished.insert(range.from, range.to));
         self.pending.insert((reader.0, log), (broker, completing));
     }
 
-    pub(crate) fn acknowledge_ended(
+    pub(crate) fn end_acknowledge(
         &mut self,
         reader: Session,
         log: u32,
@@ -146,17 +151,17 @@ impl ShareGroups {
         if !is_confirmed {
             return;
         }
-        let Some(state) = self.log_of(reader, log) else { return };
+        let Some(state) = self.ensure_log(reader, log) else { return };
         state.first_confirmed_ns.get_or_insert(now_ns);
         for range in ranges {
-            state.confirm(range.from, range.to, Answered { reader, broker, at_ns: now_ns });
+            state.confirm(range.from, range.to, Response { reader, broker, at_ns: now_ns });
         }
         if now_ns.saturating_sub(state.merged_ns) >= MERGED_AFTER_NS {
             state.merge(now_ns);
         }
     }
 
-    pub(crate) fn progress_seen(
+    pub(crate) fn set_progress(
         &mut self,
         name: &str,
         log: u32,
@@ -184,20 +189,22 @@ impl ShareLog {
     }
 
     /// The confirmed parts of `[from, to)`, in order.
-    fn confirmed_within(&self, from: i64, to: i64) -> Vec<(i64, i64, Answered)> {
+    fn confirmed_within(&self, from: i64, to: i64) -> Vec<(i64, i64, Response)> {
         let overlapping = self.confirmed.range(..to).rev();
         let overlapping = overlapping.take_while(|(_, (end, _))| from < to && *end > from);
-        let part = |(first, (end, answered)): (&i64, &(i64, Answered))| {
-            (from.max(*first), to.min(*end), *answered)
+        let part = |(first, (end, response)): (&i64, &(i64, Response))| {
+            (from.max(*first), to.min(*end), *response)
         };
         let mut parts: Vec<_> = overlapping.map(part).collect();
         parts.reverse();
         parts
     }
 
-    /// Records that were confirmed before keep their first confirmation.
-    fn confirm(&mut self, mut from: i64, to: i64, confirmation: Answered) {
+    /// Marks `[from, to)` as confirmed. Records that were confirmed before keep their first
+    /// confirmation.
+    fn confirm(&mut self, mut from: i64, to: i64, confirmation: Response) {
         let known = self.confirmed_within(from, to).into_iter().map(|(first, end, _)| (first, end));
+        // Fills the gap before each known part. The empty part at `to` adds the gap after the last.
         for (first, end) in known.chain([(to, to)]) {
             if from < first {
                 self.confirmed.insert(from, (first, confirmation));
@@ -210,7 +217,7 @@ impl ShareLog {
     /// confirmation.
     fn merge(&mut self, now_ns: u64) {
         self.merged_ns = now_ns;
-        let is_old = |answered: &Answered| now_ns.saturating_sub(answered.at_ns) >= MERGED_AFTER_NS;
+        let is_old = |response: &Response| now_ns.saturating_sub(response.at_ns) >= MERGED_AFTER_NS;
         for (from, (to, this)) in std::mem::take(&mut self.confirmed) {
             match self.confirmed.values_mut().next_back() {
                 Some((end, last))
@@ -219,8 +226,8 @@ impl ShareLog {
                         && is_old(last)
                         && is_old(&this) =>
                 {
-                    (*end, *last) =
-                        (to, std::cmp::max_by_key(*last, this, |answered| answered.at_ns));
+                    *end = to;
+                    *last = std::cmp::max_by_key(*last, this, |response| response.at_ns);
                 }
                 _ => {
                     self.confirmed.insert(from, (to, this));
@@ -244,18 +251,18 @@ mod tests {
             session_timeout_ms: 1,
         };
         let (mut groups, reader) = (ShareGroups::default(), Session(1));
-        groups.subscribed(reader, &settings);
+        groups.add_member(reader, &settings);
         for second in 0..3_600 {
             let range =
                 AcknowledgedRange { from: second, to: second + 1, r#type: AcknowledgeType::Accept };
-            groups.acknowledge_began(reader, 0, 1 + i32::from(second >= 1_000), &[range]);
-            groups.acknowledge_ended(reader, 0, true, second as u64 * 1_000_000_000);
+            groups.begin_acknowledge(reader, 0, 1 + i32::from(second >= 1_000), &[range]);
+            groups.end_acknowledge(reader, 0, true, second as u64 * 1_000_000_000);
         }
         let log = &groups.list[0].logs[&0];
         assert!(log.confirmed.len() <= 122, "{}", log.confirmed.len());
         let parts = log.confirmed_within(998, 1_002);
         let brokers: Vec<_> =
-            parts.iter().map(|(from, to, answered)| (*from, *to, answered.broker)).collect();
+            parts.iter().map(|(from, to, response)| (*from, *to, response.broker)).collect();
         assert_eq!(brokers, [(998, 1_000, 1), (1_000, 1_002, 2)]);
     }
 }

@@ -7,14 +7,16 @@ use model::history::{Event, LogRef, PassKind, ReaderEvent, RecordId, Seen, Sessi
 use model::tiers::{HistoricalRead, Search, TierFacts, TierOffsets, offsets_at};
 use std::collections::BTreeMap;
 
-/// By so much [`Tiers::timestamp_ms`] may be wrong.
+/// The largest error of [`Tiers::timestamp_ms`].
 pub(crate) const TIMESTAMP_ERROR_MS: i64 = 1;
 
 #[derive(Default)]
 pub(crate) struct TieredLog {
+    /// Each observation of the log's tiers, with its time.
     pub(crate) offsets: Vec<(u64, TierOffsets)>,
-    /// Each with the time of its answer.
+    /// The searches by time, each with the time of its answer.
     pub(crate) searches: Vec<(u32, Search)>,
+    /// The number of records that readers received from the remote tier.
     pub(crate) remote_records: u64,
 }
 
@@ -32,15 +34,16 @@ struct OpenPass {
 #[derive(Default)]
 pub(crate) struct Tiers {
     pub(crate) logs: BTreeMap<LogRef, TieredLog>,
-    /// Without the logs and the answered searches.
+    /// The facts so far. The logs and the answered searches are added at the end.
     pub(crate) facts: TierFacts,
     passes: BTreeMap<Session, OpenPass>,
-    /// By producer: the wall clock minus the run's clock, each from a sequence on.
+    /// By producer: how far the wall clock was ahead of the run's clock. Each entry is a sequence,
+    /// and the difference in milliseconds from that send on.
     clocks: BTreeMap<Session, Vec<(u64, i64)>>,
 }
 
 impl Tiers {
-    /// `reads_committed`: whether a reader is read_committed.
+    /// Applies the next event. `reads_committed` tells whether a reader is read_committed.
     pub(crate) fn feed(
         &mut self,
         time: &Time,
@@ -49,7 +52,9 @@ impl Tiers {
     ) {
         let at_ms = time.mono_ns / 1_000_000;
         match event {
-            Event::Send { id, .. } => self.sent(*id, time.wall_ms.saturating_sub_unsigned(at_ms)),
+            Event::Send { id, .. } => {
+                self.track_clock(*id, time.wall_ms.saturating_sub_unsigned(at_ms))
+            }
             Event::TiersSeen { log, offsets } => {
                 self.logs.entry(*log).or_default().offsets.push((at_ms, *offsets));
             }
@@ -66,7 +71,9 @@ impl Tiers {
                     HistoricalRead { began_ms: at_ms, is_read_committed, ..Default::default() };
                 self.passes.insert(*reader, OpenPass { kind: *kind, read });
             }
-            Event::Polled { reader, log, records, .. } => self.polled(*reader, log, records, at_ms),
+            Event::Polled { reader, log, records, .. } => {
+                self.count_reads(*reader, log, records, at_ms)
+            }
             Event::Reader { reader, what: ReaderEvent::Error { code, .. }, .. } => {
                 if let Some(pass) = self.passes.get_mut(reader) {
                     pass.read.errors.insert(code.clone());
@@ -85,7 +92,7 @@ impl Tiers {
         }
     }
 
-    fn sent(&mut self, id: RecordId, ahead_ms: i64) {
+    fn track_clock(&mut self, id: RecordId, ahead_ms: i64) {
         let clock = self.clocks.entry(id.session).or_default();
         let differs = |last_ms: i64| last_ms.abs_diff(ahead_ms) > TIMESTAMP_ERROR_MS.unsigned_abs();
         if clock.last().is_none_or(|(_, last_ms)| differs(*last_ms)) {
@@ -93,7 +100,7 @@ impl Tiers {
         }
     }
 
-    fn polled(&mut self, reader: Session, log: &LogRef, records: &[(i64, Seen)], at_ms: u64) {
+    fn count_reads(&mut self, reader: Session, log: &LogRef, records: &[(i64, Seen)], at_ms: u64) {
         let Some(pass) = self.passes.get_mut(&reader) else { return };
         let Some(log) = self.logs.get_mut(log) else { return };
         pass.read.records += records.len() as u64;
@@ -111,6 +118,7 @@ impl Tiers {
     pub(crate) fn timestamp_ms(&self, id: RecordId, sent_ms: u32) -> Option<i64> {
         let clock = self.clocks.get(&id.session)?;
         let until = clock.partition_point(|(sequence, _)| *sequence <= id.sequence);
-        Some(clock[..until].last()?.1.saturating_add(sent_ms.into()))
+        let (_, ahead_ms) = clock[..until].last()?;
+        Some(ahead_ms.saturating_add(sent_ms.into()))
     }
 }

@@ -63,6 +63,7 @@ impl Transaction {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EarlyRead {
     pub(crate) slot: u32,
+    /// An index into `Transactions::list`.
     pub(crate) transaction: u32,
     pub(crate) offset: i64,
     pub(crate) at_ms: u32,
@@ -73,7 +74,7 @@ pub(crate) struct EarlyRead {
 
 #[derive(Default)]
 struct SessionTransactions {
-    /// In the order of their first sequences.
+    /// Indexes into `Transactions::list`, in the order of their first sequences.
     transactions: Vec<u32>,
     /// The sequence after the highest one sent.
     next_sequence: u64,
@@ -87,6 +88,7 @@ struct SessionTransactions {
 pub(crate) struct Transactions {
     pub(crate) list: Vec<Transaction>,
     sessions: FxHashMap<u32, SessionTransactions>,
+    /// By transactional id: the sessions that have taken it.
     by_id: BTreeMap<String, Vec<u32>>,
     /// The read_committed readers.
     committed_readers: FxHashSet<u32>,
@@ -105,8 +107,8 @@ impl Transactions {
         !self.sessions.is_empty()
     }
 
-    /// A session takes its transactional id, which fences all earlier sessions with it.
-    pub(crate) fn opened(&mut self, session: Session, transactional_id: Option<&str>) {
+    /// Gives a session its transactional id, which fences all earlier sessions with that id.
+    pub(crate) fn add_producer(&mut self, session: Session, transactional_id: Option<&str>) {
         let Some(id) = transactional_id else { return };
         let owners = self.by_id.entry(id.to_owned()).or_default();
         for earlier in owners.iter().filter(|earlier| **earlier != session.0) {
@@ -121,7 +123,7 @@ impl Transactions {
         self.sessions.entry(session.0).or_default();
     }
 
-    pub(crate) fn reads_committed(&mut self, reader: Session) {
+    pub(crate) fn add_committed_reader(&mut self, reader: Session) {
         self.committed_readers.insert(reader.0);
     }
 
@@ -129,8 +131,8 @@ impl Transactions {
         self.committed_readers.contains(&reader.0)
     }
 
-    /// `false`: the transaction was already begun.
-    pub(crate) fn began(
+    /// Begins a transaction. Returns `false` if the session has already begun it, or a later one.
+    pub(crate) fn begin(
         &mut self,
         session: Session,
         number: u64,
@@ -160,7 +162,7 @@ impl Transactions {
     }
 
     /// The session's last transaction, if it has this number and has not ended.
-    fn open(&mut self, session: Session, number: u64) -> Option<&mut Transaction> {
+    fn unended_mut(&mut self, session: Session, number: u64) -> Option<&mut Transaction> {
         let last = *self.sessions.get(&session.0)?.transactions.last()?;
         let last = &mut self.list[last as usize];
         (last.number == number && !last.has_ended()).then_some(last)
@@ -173,22 +175,23 @@ impl Transactions {
         if last.has_ended() { None } else { last.reader }
     }
 
-    /// `false`: the transaction is not open.
-    pub(crate) fn ending(&mut self, session: Session, number: u64, commit: bool) -> bool {
-        let Some(open) = self.open(session, number) else { return false };
+    /// Records the request to commit or abort. Returns `false` if the transaction is not open.
+    pub(crate) fn request_end(&mut self, session: Session, number: u64, commit: bool) -> bool {
+        let Some(open) = self.unended_mut(session, number) else { return false };
         open.state = State::Ending { commit };
         true
     }
 
-    /// Returns the transaction, and the sequences that were sent in it.
-    pub(crate) fn ended(
+    /// Ends a transaction. Returns it and the sequences that were sent in it; `None`: it was not
+    /// open.
+    pub(crate) fn end(
         &mut self,
         session: Session,
         number: u64,
         ending: Ending,
         at_ms: u32,
     ) -> Option<(Transaction, Vec<u64>)> {
-        let open = self.open(session, number)?;
+        let open = self.unended_mut(session, number)?;
         open.state = State::Ended(ending);
         open.ended_ms = at_ms;
         let ended = *open;
@@ -196,8 +199,8 @@ impl Transactions {
         Some((ended, std::mem::take(&mut state.sent)))
     }
 
-    /// A send, which belongs to the session's open transaction if there is one.
-    pub(crate) fn sent(&mut self, session: Session, sequence: u64) {
+    /// Records a send, which belongs to the session's open transaction if there is one.
+    pub(crate) fn add_send(&mut self, session: Session, sequence: u64) {
         let Some(state) = self.sessions.get_mut(&session.0) else { return };
         state.next_sequence = state.next_sequence.max(sequence.saturating_add(1));
         let Some(last) = state.transactions.last() else { return };
@@ -218,9 +221,9 @@ impl Transactions {
         (sequence < self.list[last as usize].end_sequence).then_some(last)
     }
 
-    /// A read_committed reader received a record of this transaction. `first`: no such reader had
-    /// received that record before.
-    pub(crate) fn seen(
+    /// Records that a read_committed reader received a record of the transaction at `index`.
+    /// `first` means that no such reader had received that record before.
+    pub(crate) fn add_read(
         &mut self,
         index: u32,
         slot: u32,

@@ -13,7 +13,7 @@ const NOTHING: u32 = u32::MAX;
 /// A record without this run's stamp.
 pub(crate) const FOREIGN: u32 = u32::MAX - 1;
 
-/// One of several records seen at the same offset.
+/// A record that was seen at an offset. It is stored only if another record was seen there too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Conflict {
     /// A record's slot, or [`FOREIGN`].
@@ -46,20 +46,21 @@ impl OffsetPages {
     }
 
     /// Why the tables are unusable; `None`: they are not.
-    pub(crate) fn failed(&self) -> Option<String> {
-        self.0.borrow().failed().map(str::to_owned)
+    pub(crate) fn why_failed(&self) -> Option<String> {
+        self.0.borrow().why_failed().map(str::to_owned)
     }
 
     pub(crate) fn has_failed(&mut self) -> bool {
-        self.0.get_mut().failed().is_some()
+        self.0.get_mut().why_failed().is_some()
     }
 }
 
 #[derive(Default)]
 pub(crate) struct LogTable {
-    /// By page number within the log; only pages with at least one read.
+    /// By page number within the log: the number of the page in [`OffsetPages`]. It has only pages
+    /// with at least one read.
     pages: BTreeMap<i64, u32>,
-    /// The page used last, which is usually the next one, too.
+    /// The entry of `pages` that was used last, which is usually the next one, too.
     last: Option<(i64, u32)>,
     /// Offsets at which different records were seen, each in the order of the reads.
     pub(crate) conflicts: BTreeMap<i64, Vec<Conflict>>,
@@ -74,7 +75,7 @@ impl LogTable {
         }
     }
 
-    /// The record seen first at an offset.
+    /// The record seen first at an offset: its slot, or [`FOREIGN`].
     pub(crate) fn get(&self, pages: &OffsetPages, offset: i64) -> Option<u32> {
         let page = self.page(offset)?;
         let occupant = pages.0.borrow_mut().get(page).0[offset.rem_euclid(OFFSETS) as usize];
@@ -91,10 +92,12 @@ impl LogTable {
         first_read: impl Fn(u32) -> Conflict,
     ) {
         let pages = pages.0.get_mut();
-        let page = self.page(offset).unwrap_or_else(|| {
-            *self.pages.entry(offset.div_euclid(OFFSETS)).or_insert_with(|| pages.add())
-        });
-        self.last = Some((offset.div_euclid(OFFSETS), page));
+        let number = offset.div_euclid(OFFSETS);
+        let page = match self.page(offset) {
+            Some(page) => page,
+            None => *self.pages.entry(number).or_insert_with(|| pages.add()),
+        };
+        self.last = Some((number, page));
         let at = offset.rem_euclid(OFFSETS) as usize;
         let first = pages.get(page).0[at];
         if first == NOTHING {
@@ -124,6 +127,7 @@ impl LogTable {
         to: i64,
     ) -> impl Iterator<Item = (i64, u32)> {
         let numbers = from.div_euclid(OFFSETS)..=to.saturating_sub(1).div_euclid(OFFSETS);
+        // `BTreeMap::range` panics if its start is above its end.
         let in_range = if from < to { Some(self.pages.range(numbers)) } else { None };
         in_range
             .into_iter()
@@ -133,7 +137,7 @@ impl LogTable {
                 let offset = move |at: i64| number * OFFSETS + at;
                 (0..OFFSETS).map(move |at| (offset(at), page.0[at as usize]))
             })
-            .filter(move |(offset, cell)| *cell != NOTHING && (from..to).contains(offset))
+            .filter(move |(offset, occupant)| *occupant != NOTHING && (from..to).contains(offset))
     }
 
     pub(crate) fn clear_finals(&mut self, bits: u16) {

@@ -18,8 +18,9 @@ pub(crate) struct OpenBytes {
 }
 
 impl OpenBytes {
-    /// Enough for the records in flight at millions of records a second. More open pages would not
-    /// be used again before their eviction.
+    /// Takes a quarter of the memory limit, and at most 64 MiB. That is enough for the records in
+    /// flight at millions of records a second. More open pages would not be used again before their
+    /// eviction.
     pub(crate) fn with_limit(memory_bytes_max: u64) -> OpenBytes {
         let open = (memory_bytes_max / 4).min(64 << 20);
         let offsets = open / 8;
@@ -53,13 +54,17 @@ impl SharedBacking {
 /// The `frame` of a packed page.
 const NOT_OPEN: u32 = u32::MAX;
 
+/// Where one page is.
 struct Entry {
+    /// An index into `frames`, or [`NOT_OPEN`].
     frame: u32,
     /// The page as it was last packed. If it is open, it may have changed since.
-    kept: StoredPage,
+    stored: StoredPage,
 }
 
+/// The memory for one open page.
 struct Frame<P> {
+    /// The number of the page that it holds.
     number: u32,
     changed: bool,
     /// Used since the clock hand last passed.
@@ -68,6 +73,7 @@ struct Frame<P> {
 }
 
 pub(crate) struct Pages<P> {
+    /// One entry for each page, by its number.
     entries: Vec<Entry>,
     frames: Vec<Frame<P>>,
     frames_max: usize,
@@ -75,6 +81,7 @@ pub(crate) struct Pages<P> {
     /// used since the hand last passed.
     hand: usize,
     backing: SharedBacking,
+    /// A buffer for the page that is being evicted.
     packed: Vec<u8>,
     failed: Option<String>,
 }
@@ -93,7 +100,7 @@ impl<P: Page> Pages<P> {
         }
     }
 
-    pub(crate) fn failed(&self) -> Option<&str> {
+    pub(crate) fn why_failed(&self) -> Option<&str> {
         self.failed.as_deref()
     }
 
@@ -110,7 +117,7 @@ impl<P: Page> Pages<P> {
         let number = self.entries.len() as u32;
         assert!(number < NOT_OPEN, "the number of pages exceeds 32 bits");
         self.backing.lock().count_page();
-        self.entries.push(Entry { frame: NOT_OPEN, kept: StoredPage::None });
+        self.entries.push(Entry { frame: NOT_OPEN, stored: StoredPage::None });
         number
     }
 
@@ -126,6 +133,7 @@ impl<P: Page> Pages<P> {
         &mut frame.page
     }
 
+    /// Opens a page if it is packed, and returns the index of its frame.
     fn open(&mut self, number: u32) -> usize {
         let frame = self.entries[number as usize].frame;
         if frame == NOT_OPEN {
@@ -140,8 +148,8 @@ impl<P: Page> Pages<P> {
     fn load(&mut self, number: u32) -> usize {
         let index = self.free_frame();
         let frame = &mut self.frames[index];
-        let kept = &self.entries[number as usize].kept;
-        let fetched = self.backing.lock().fetch(kept, |packed| frame.page.unpack(packed));
+        let stored = &self.entries[number as usize].stored;
+        let fetched = self.backing.lock().fetch(stored, |packed| frame.page.unpack(packed));
         if let Err(error) = fetched {
             frame.page.clear();
             self.fail(format!("cannot read back spilled records: {error}"));
@@ -174,14 +182,14 @@ impl<P: Page> Pages<P> {
         let frame = &mut self.frames[index];
         let entry = &mut self.entries[frame.number as usize];
         entry.frame = NOT_OPEN;
-        let mut kept = Ok(());
+        let mut result = Ok(());
         if frame.changed && self.failed.is_none() {
             self.packed.clear();
             frame.page.pack(&mut self.packed);
-            kept = self.backing.lock().keep(&mut entry.kept, &self.packed);
+            result = self.backing.lock().store(&mut entry.stored, &self.packed);
         }
         frame.page.clear();
-        if let Err(error) = kept {
+        if let Err(error) = result {
             self.fail(format!(
                 "the records exceed the checker's memory limit and could not be spilled: {error}"
             ));
@@ -264,7 +272,7 @@ mod tests {
                 prop_assert_eq!(&pages.get(number).0, page);
                 prop_assert!(pages.frames.len() as u64 <= open);
             }
-            prop_assert!(pages.failed().is_none());
+            prop_assert!(pages.why_failed().is_none());
             prop_assert!(shared.lock().packed_bytes() <= memory_bytes_max);
         }
     }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Slot(pub(crate) u32);
 
-/// Consecutive records of a session, stored as one page.
+/// The number of records in a *chunk*: consecutive records of a session, stored as one page.
 const CHUNK: usize = 256;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,9 @@ pub(crate) struct Record {
     pub(crate) offset: i64,
     pub(crate) log: u32,
     pub(crate) sent_ms: u32,
+    /// When the send got its outcome.
     pub(crate) done_ms: u32,
+    /// When it was first read.
     pub(crate) read_ms: u32,
     /// The final passes that read it, one bit each.
     pub(crate) finals: u16,
@@ -58,6 +60,7 @@ pub(crate) struct Record {
     flags: u16,
 }
 
+/// The state of a record that no event has named.
 pub(crate) const NOTHING: Record = Record {
     offset: -1,
     log: 0,
@@ -147,7 +150,8 @@ pub(crate) struct MultipleOffsets {
     pub(crate) reads: Vec<ReadOffset>,
 }
 
-/// The chunks of a session by number. Consecutive ones from 0 on are in a vector.
+/// The indexes in `Records::chunks` of the chunks of a session, by their number within the session.
+/// Consecutive numbers from 0 on are in `dense`, all others in `sparse`.
 #[derive(Default)]
 struct SessionChunks {
     dense: Vec<u32>,
@@ -177,6 +181,7 @@ pub(crate) struct Records {
     chunks: Vec<Chunk>,
     /// One page for each chunk. In a `RefCell`, because reading a record may have to load its page.
     pages: RefCell<Pages<RecordPage>>,
+    /// Each session with its chunks, in the order of first appearance.
     sessions: Vec<(u32, SessionChunks)>,
     session_index: FxHashMap<u32, u32>,
     multiple_offsets: FxHashMap<Slot, MultipleOffsets>,
@@ -196,17 +201,18 @@ impl Records {
     }
 
     /// Why the records are unusable; `None`: they are not.
-    pub(crate) fn failed(&self) -> Option<String> {
-        self.pages.borrow().failed().map(str::to_owned)
+    pub(crate) fn why_failed(&self) -> Option<String> {
+        self.pages.borrow().why_failed().map(str::to_owned)
     }
 
-    /// The same without a text and without borrowing, for each event.
+    /// Whether the records are unusable. It is cheap enough for each event: it copies no text, and
+    /// `&mut self` avoids the borrow check of the `RefCell`.
     pub(crate) fn has_failed(&mut self) -> bool {
-        self.pages.get_mut().failed().is_some()
+        self.pages.get_mut().why_failed().is_some()
     }
 
     /// The slot of a record, which is created if necessary.
-    pub(crate) fn slot(&mut self, id: RecordId) -> Slot {
+    pub(crate) fn ensure_slot(&mut self, id: RecordId) -> Slot {
         let session = id.session.0;
         let index = match self.session_index.get(&session) {
             Some(index) => *index,
@@ -218,7 +224,8 @@ impl Records {
             }
         };
         let number = id.sequence / CHUNK as u64;
-        let chunk = match self.sessions[index as usize].1.get(number) {
+        let (_, chunks) = &self.sessions[index as usize];
+        let chunk = match chunks.get(number) {
             Some(chunk) => chunk,
             None => self.add_chunk(index as usize, number),
         };
@@ -230,11 +237,13 @@ impl Records {
         self.find(id).is_some_and(|record| record.is_sent())
     }
 
-    /// `None`, or a record without any state, if no event has named it.
+    /// Looks a record up without creating it. If no event has named it, the result is `None` or
+    /// [`NOTHING`].
     #[inline]
     pub(crate) fn find(&self, id: RecordId) -> Option<Record> {
         let index = self.session_index.get(&id.session.0)?;
-        let chunk = self.sessions[*index as usize].1.get(id.sequence / CHUNK as u64)?;
+        let (_, chunks) = &self.sessions[*index as usize];
+        let chunk = chunks.get(id.sequence / CHUNK as u64)?;
         Some(self.pages.borrow_mut().get(chunk).0[(id.sequence % CHUNK as u64) as usize])
     }
 
@@ -282,7 +291,7 @@ impl Records {
         self.multiple_offsets_of(slot, &self.get(slot))
     }
 
-    /// The same for a record that is already loaded.
+    /// Like [`Self::multiple_offsets`], for a record that is already loaded.
     pub(crate) fn multiple_offsets_of(
         &self,
         slot: Slot,
@@ -315,7 +324,7 @@ impl Records {
         let record = self.get_mut(slot);
         record.flags &= !(flag::READ | flag::MULTIPLE_OFFSETS);
         record.finals = 0;
-        record.offset = -1;
+        record.offset = NOTHING.offset;
         self.multiple_offsets.remove(&slot);
     }
 
@@ -387,7 +396,7 @@ impl Records {
         self.duplicate_count
     }
 
-    /// Releases bits of final passes.
+    /// Removes these bits of final passes from all records, so that other passes can take them.
     pub(crate) fn clear_finals(&mut self, bits: u16) {
         let pages = self.pages.get_mut();
         for chunk in 0..self.chunks.len() as u32 {
@@ -402,10 +411,12 @@ impl Records {
     }
 
     /// Visits every record, in the order of sessions (as they first appeared) and sequences.
+    /// `each` also gets the index of the session.
     pub(crate) fn each_in_order(&self, mut each: impl FnMut(usize, Slot, &Record)) {
         let mut page = RecordPage::blank();
         for (session, (_, chunks)) in self.sessions.iter().enumerate() {
             for chunk in chunks.in_order() {
+                // `each` may look up other records, so the cache must not stay borrowed.
                 page.0.copy_from_slice(&self.pages.borrow_mut().get(chunk).0);
                 for (at, record) in page.0.iter().enumerate() {
                     each(session, Slot(chunk * CHUNK as u32 + at as u32), record);

@@ -6,7 +6,8 @@ use crate::node_log::NodeEventKind;
 use model::fault::{Destroys, FaultRecord};
 use model::loss_timeline::{CopyFate, Removal, ReplicaCopy};
 
-/// The replicas when the records were acknowledged, the leader first.
+/// Describes the copy on each node that was a replica when the records were acknowledged: first
+/// the leader, then the rest of the ISR, then the others.
 pub(crate) fn copies(
     evidence: &Evidence<'_>,
     state: &PartitionChange,
@@ -26,6 +27,7 @@ pub(crate) fn copies(
     ids.into_iter().map(copy).collect()
 }
 
+/// When a copy was removed; `None`: it was kept.
 pub(crate) fn fate_ms(fate: &CopyFate) -> Option<u64> {
     match fate {
         CopyFate::Kept => None,
@@ -40,12 +42,15 @@ struct NodeCopy<'a> {
     evidence: &'a Evidence<'a>,
     id: i32,
     node: &'a str,
+    /// The first and the last offset.
     offsets: (i64, i64),
     /// When the first of the records was acknowledged.
     from_ms: u64,
 }
 
 impl NodeCopy<'_> {
+    /// What happened to the copy; `None`: the evidence does not show it. `leader_epoch` is that of
+    /// the acknowledgement.
     fn fate(&self, leader_epoch: i32, removal: Option<&Removal>) -> Option<CopyFate> {
         // Offsets and leader epochs do not tell the lost records from others of the same epoch.
         if removal != Some(&Removal::OtherRecords) && self.is_kept(leader_epoch) {
@@ -60,7 +65,7 @@ impl NodeCopy<'_> {
         // But the new leader had none at its election, so later it truncates other records.
         let is_of_others = |truncated: &CopyFate| match removal {
             Some(Removal::Election { at_ms: Some(at_ms), leader: Some(leader), .. }) => {
-                leader == self.node && fate_ms(truncated) > Some(*at_ms)
+                leader == self.node && fate_ms(truncated).is_some_and(|ms| ms > *at_ms)
             }
             _ => false,
         };
@@ -71,9 +76,10 @@ impl NodeCopy<'_> {
         }
         let confirmed = self.evidence.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
         let fates = confirmed.filter_map(|fault| self.destroyed(fault)).chain(self.unassigned());
+        // If an election removed the records, the last event before it counts, otherwise the first.
         match removal {
             Some(Removal::Election { at_ms: Some(at_ms), .. }) => {
-                fates.filter(|fate| fate_ms(fate) <= Some(*at_ms)).max_by_key(fate_ms)
+                fates.filter(|fate| fate_ms(fate).is_none_or(|ms| ms <= *at_ms)).max_by_key(fate_ms)
             }
             _ => fates.min_by_key(fate_ms),
         }
@@ -106,8 +112,8 @@ impl NodeCopy<'_> {
             Destroys::Newer => fault.healed_ms,
         }?;
         let is_target = fault.nodes.iter().any(|node| node == self.node);
-        let (fault, name) = (fault.id, fault.name.clone());
-        (is_target && at_ms >= self.from_ms).then_some(CopyFate::Destroyed { at_ms, fault, name })
+        let fate = CopyFate::Destroyed { at_ms, fault: fault.id, name: fault.name.clone() };
+        (is_target && at_ms >= self.from_ms).then_some(fate)
     }
 
     fn unassigned(&self) -> Option<CopyFate> {

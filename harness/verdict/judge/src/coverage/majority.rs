@@ -13,7 +13,8 @@ use model::fault::Destroys;
 use model::settings::TopicSettings;
 use std::collections::BTreeSet;
 
-/// Redpanda's `write.caching` acknowledges records before they are synced.
+/// Whether the topic syncs records before it acknowledges them. With Redpanda's `write.caching` it
+/// does not.
 pub(crate) fn syncs(settings: &TopicSettings) -> bool {
     settings.properties.get("write.caching").is_none_or(|value| value != "true")
 }
@@ -27,23 +28,26 @@ pub(crate) fn coverage(
     let is_synced =
         topic.is_none_or(|topic| settings_between(topic, sends.first_ms, sends.last_ms).all(syncs));
     let mut destructions = timeline.destructions(topic, sends.first_ms, sends.last_ms);
-    // A reassignment copies the records to a majority of the new replicas first.
-    destructions.retain(|destruction| {
-        destruction.by_fault.is_some_and(|what| what != Destroys::Unsynced || !is_synced)
+    destructions.retain(|destruction| match destruction.by_fault {
+        // A reassignment copies the records to a majority of the new replicas first.
+        None => false,
+        Some(Destroys::Unsynced) => !is_synced,
+        Some(_) => true,
     });
     let created = || Some(usize::from(settings_at(topic?, sends.first_ms)?.replication_factor));
-    let replicas = timeline.replicas_least(sends.first_ms, u64::MAX).or_else(created).unwrap_or(1);
-    let brokers_of = |counts: &dyn Fn(&Destruction) -> bool| -> BTreeSet<i32> {
+    let replicas = timeline.fewest_replicas(sends.first_ms, u64::MAX).or_else(created).unwrap_or(1);
+    let brokers_of = |is_selected: &dyn Fn(&Destruction) -> bool| -> BTreeSet<i32> {
         destructions
             .iter()
-            .filter(|destruction| counts(destruction))
+            .filter(|destruction| is_selected(destruction))
             .flat_map(|destruction| &destruction.brokers)
             .copied()
             .collect()
     };
     for at_ms in destructions.iter().map(|destruction| destruction.at_ms) {
         let brokers = brokers_of(&|destruction| {
-            destruction.sure && (destruction.at_ms..=destruction.cleared_ms).contains(&at_ms)
+            destruction.is_confirmed
+                && (destruction.at_ms..=destruction.cleared_ms).contains(&at_ms)
         });
         if brokers.len() >= majority(replicas) {
             return Coverage::NotCovered(format!(

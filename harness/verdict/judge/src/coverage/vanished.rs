@@ -15,10 +15,11 @@ use model::fault::{Destroys, FaultRecord, FaultState};
 /// topics.
 const LONG_PAUSE_MS: u64 = 20_000;
 
-/// `record_coverage`: whether the records had to survive in a partition that still exists.
+/// Whether the records of a vanished partition had to survive. `record_coverage` is the answer for
+/// a partition that still exists.
 pub(crate) fn coverage(record_coverage: Coverage, inputs: &Inputs) -> Coverage {
-    let vanished = inputs.facts.logs.iter().filter(|log| log.has_vanished);
-    let last_ms = vanished.filter_map(|log| log.last_ok_ms).max().unwrap_or(0);
+    let vanished_logs = inputs.facts.logs.iter().filter(|log| log.has_vanished);
+    let last_ms = vanished_logs.filter_map(|log| log.last_ok_ms).max().unwrap_or(0);
     let injected = || {
         inputs
             .faults

@@ -19,12 +19,13 @@ pub fn last_fault_ms(faults: &[FaultRecord], load_end_ms: u64) -> u64 {
 }
 
 pub(super) fn all(inputs: &Inputs) -> Vec<Obligation> {
-    // The obligation of the node says more about it.
+    // Such a fault is left out: the obligation of its node says more.
     let is_of_absent_node = |fault: &FaultRecord| {
         fault.state == FaultState::NotReturned
             && inputs.liveness.absent.iter().any(|absent| fault.nodes.contains(&absent.node))
     };
     let mut faults = Vec::from_iter(inputs.faults.iter().filter(|fault| !is_of_absent_node(fault)));
+    // The faults that were injected come first.
     faults.sort_by_key(|fault| fault.asked_ms.is_none());
     let mut all = Vec::from_iter(faults.into_iter().map(complete));
     let recorded = BTreeSet::from_iter(inputs.faults.iter().map(|fault| fault.id));
@@ -32,11 +33,11 @@ pub(super) fn all(inputs: &Inputs) -> Vec<Obligation> {
         let gap = format!("fault {id} of the plan is missing in faults.jsonl");
         all.push(fault_obligation(Claim::FaultComplete, id, Status::Open(gap)));
     }
-    // Any other state leaves the fault's first obligation open.
-    let is_due = |fault: &&FaultRecord| {
+    // Only a cleared fault needs a failover. For any other state, `complete` reports the fault.
+    let needs_failover = |fault: &&FaultRecord| {
         fault.parameters.contains_key(FAILOVER) && fault.state == FaultState::Cleared
     };
-    for fault in inputs.faults.iter().filter(is_due) {
+    for fault in inputs.faults.iter().filter(needs_failover) {
         all.push(fault_obligation(Claim::Failover, fault.id, failover(fault, inputs)));
     }
     all
@@ -46,6 +47,7 @@ fn fault_obligation(claim: Claim, id: u32, status: Status) -> Obligation {
     Obligation { claim, subject: format!("fault {id}"), status }
 }
 
+/// The obligation that this fault took effect and ended.
 pub(crate) fn complete(fault: &FaultRecord) -> Obligation {
     let open = |what: &str| {
         Status::Open(format!("fault {} ({}): {what}{}", fault.id, fault.name, reason(fault)))
@@ -71,10 +73,11 @@ pub(crate) fn complete(fault: &FaultRecord) -> Obligation {
     fault_obligation(Claim::FaultComplete, fault.id, status)
 }
 
-/// A step of a tentative recipe that was skipped, or found nothing to act on and was undone. It
-/// counts as no fault, unless it may have destroyed data, or had an unexpected effect.
+/// Whether this is a step of a tentative recipe that was skipped, or found nothing to act on and
+/// was undone. It counts as no fault, unless it may have destroyed data, or had an unexpected
+/// effect.
 pub(crate) fn is_idle_step(fault: &FaultRecord) -> bool {
-    // On one of several nodes, it may have found something.
+    // With several nodes, the step may have found something on another one.
     let has_found_nothing =
         fault.nodes.len() == 1 && fault.evidence_of("nothing_to_act_on").is_some();
     let is_harmless = fault.cleared_ms.is_some()
@@ -90,7 +93,7 @@ pub(crate) fn is_idle_step(fault: &FaultRecord) -> bool {
 }
 
 fn failover(fault: &FaultRecord, inputs: &Inputs) -> Status {
-    if let Some(reason) = failovers::prevented(fault, inputs) {
+    if let Some(reason) = failovers::why_prevented(fault, inputs) {
         return Status::Waived(reason);
     }
     let why = match fault.evidence_of("no_failover") {
@@ -101,6 +104,7 @@ fn failover(fault: &FaultRecord, inputs: &Inputs) -> Status {
     shown_by(fault.evidence_of("failover").map(ToString::to_string), gap)
 }
 
+/// Whether at least one fault overlapped with writes.
 pub(super) fn during_writes(inputs: &Inputs) -> Status {
     match overlap(inputs).faults {
         count @ 1.. => Status::Met(format!("{count} of the faults")),
@@ -112,6 +116,7 @@ pub(super) fn during_writes(inputs: &Inputs) -> Status {
     }
 }
 
+/// Whether at least one event of a watch overlapped with writes.
 pub(super) fn event_during_writes(inputs: &Inputs) -> Status {
     match overlap(inputs).faults {
         count @ 1.. => Status::Met(format!("{count} of the events")),

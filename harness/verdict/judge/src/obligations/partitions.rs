@@ -32,7 +32,7 @@ pub(super) fn all(inputs: &Inputs) -> Vec<Obligation> {
     all
 }
 
-/// The first partition of the plan of which the history has no event.
+/// An open obligation for the first partition of the plan of which the history has no event.
 fn missing(inputs: &Inputs) -> Option<Obligation> {
     let recorded = BTreeSet::from_iter(inputs.facts.logs.iter().map(|log| log.log));
     let mut planned =
@@ -43,9 +43,9 @@ fn missing(inputs: &Inputs) -> Option<Obligation> {
     Some(Obligation { claim: Claim::WritesResume, subject, status })
 }
 
-/// Whether something has succeeded after the last fault, and at the end of the load. If not, the
-/// history does not show whether the client or the cluster is at fault. `missing`: begins the
-/// sentence for that case.
+/// Whether the last success, at `last_ms`, came after the last fault and at the end of the load. If
+/// not, the history does not show whether the client or the cluster is at fault, and `missing`
+/// begins the sentence that says so.
 pub(super) fn resumed(last_ms: Option<u64>, missing: &str, inputs: &Inputs) -> Status {
     let heal = inputs.facts.phases.iter().find(|(_, phase)| *phase == Phase::Heal);
     let load_end_ms = heal.map_or(inputs.facts.last_event_ms, |(at_ms, _)| *at_ms);
@@ -65,12 +65,14 @@ pub(super) fn resumed(last_ms: Option<u64>, missing: &str, inputs: &Inputs) -> S
     Status::Open(format!("{missing} {when}; see the clients' errors in the report"))
 }
 
+/// Whether the observer saw the partition's leader and ISR.
 fn observed(log: &LogFacts, name: &str, inputs: &Inputs) -> Status {
     let first_ms = Timeline::new(log, inputs).states.first().map(|state| state.at_ms);
     let gap = format!("cluster.jsonl has no leader and no ISR of {name}");
     shown_by(first_ms.map(|at_ms| format!("since {at_ms} ms")), gap)
 }
 
+/// Whether the partition's replicas were compared.
 fn compared(log: &LogFacts, name: &str, inputs: &Inputs) -> Status {
     let Some(report) = inputs.replicas else {
         let why = match inputs.interrupted {
@@ -85,9 +87,9 @@ fn compared(log: &LogFacts, name: &str, inputs: &Inputs) -> Status {
     let in_sync = Timeline::new(log, inputs).states.last().map_or(1, |state| state.isr.len());
     let entry = report.logs.iter().find(|entry| (entry.log, &entry.topic) == (log.log, &log.topic));
     let entry = entry.filter(|entry| {
-        entry.not_compared.is_none()
-            && entry.nodes.len() >= in_sync.min(2)
-            && (entry.to != 0 || log.end == Some(0))
+        let has_enough_replicas = entry.nodes.len() >= in_sync.min(2);
+        let has_plausible_end = entry.to != 0 || log.end == Some(0);
+        entry.not_compared.is_none() && has_enough_replicas && has_plausible_end
     });
     let evidence = entry.map(|entry| format!("offsets {} to {}", entry.from, entry.to));
     shown_by(evidence, format!("the replicas of {name} were not compared"))

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 /// The smallest share of sends in the baseline that must be acknowledged in time.
 pub const BASELINE_MIN: f64 = 0.999;
 
+/// Whether the run reached its final reads, and its files are complete.
 pub(super) fn complete(inputs: &Inputs) -> Status {
     let mut gaps = Vec::from_iter(inputs.driver_failures.first().cloned());
     gaps.extend(inputs.interrupted.map(|why| format!("the run ended early: {why}")));
@@ -27,12 +28,14 @@ pub(super) fn complete(inputs: &Inputs) -> Status {
     shown_by(evidence, "the history ends before the final reads")
 }
 
+/// How the run's files contradict each other, if they do.
 fn contradiction(inputs: &Inputs) -> Option<&'static str> {
     let created = inputs.topic_settings().next().map_or(0, |first| first.partitions);
+    let last_event_ms = inputs.facts.last_event_ms;
+    let mut cleared_ms = inputs.faults.iter().filter_map(|fault| fault.cleared_ms);
     if inputs.cluster.len() < inputs.expected.observations {
         Some("cluster.jsonl is truncated")
-    } else if inputs.faults.iter().any(|fault| fault.cleared_ms > Some(inputs.facts.last_event_ms))
-    {
+    } else if cleared_ms.any(|at_ms| at_ms > last_event_ms) {
         Some("a fault in faults.jsonl ends after the history")
     } else if (1..created).contains(&inputs.expected.partitions) {
         Some("the history has more partitions than run.json")
@@ -45,6 +48,7 @@ fn write_count(inputs: &Inputs) -> u64 {
     inputs.facts.logs.iter().map(|log| log.ok + log.unacknowledged).sum()
 }
 
+/// Whether the history has the settings of every client that wrote or read.
 pub(super) fn clients(inputs: &Inputs) -> Status {
     let producers = &inputs.facts.producers;
     let known_writes: u64 =
@@ -78,7 +82,8 @@ pub(super) fn baseline(inputs: &Inputs) -> Status {
     }
 }
 
-/// Of each broker, and of each other node that has failed.
+/// The obligation to be available after healing, for each broker, and for each other node that has
+/// failed.
 pub(super) fn nodes(inputs: &Inputs) -> Vec<Obligation> {
     let (liveness, claim) = (inputs.liveness, Claim::NodeAvailable);
     let mut names = BTreeSet::from_iter(inputs.brokers.keys().chain(liveness.failed_nodes.keys()));

@@ -26,7 +26,8 @@ struct Promised {
     without: &'static str,
 }
 
-/// Judges a promise that depends on the producer's settings.
+/// Judges a promise that depends on the producer's settings. `applies` says whether it is made for
+/// these settings: for the records of a finding, or with `None` in general.
 fn for_producers(
     name: &str,
     promised: Promised,
@@ -35,7 +36,8 @@ fn for_producers(
     applies: impl Fn(&ProducerSettings, Option<&Finding>) -> bool,
 ) -> Promise {
     let Promised { with, without } = promised;
-    let any = inputs.facts.producers.iter().any(|producer| applies(&producer.settings, None));
+    let applies_to_any =
+        inputs.facts.producers.iter().any(|producer| applies(&producer.settings, None));
     let rule = |finding: &Finding| match inputs.producer(finding) {
         None => Ruling::Unknown("the history does not contain the producer's settings".into()),
         Some(producer) if !applies(&producer.settings, Some(finding)) => {
@@ -43,16 +45,16 @@ fn for_producers(
         }
         Some(producer) => idempotence_ruling(finding, producer, inputs),
     };
-    let promised = if any { with } else { without };
+    let promised = if applies_to_any { with } else { without };
     let mut promise = judge_findings(name, promised, &[kind], inputs, rule);
-    if !any && promise.verdict == VerdictKind::Held {
+    if !applies_to_any && promise.verdict == VerdictKind::Held {
         promise.verdict = VerdictKind::NotPromised;
         promise.because = format!("{} These settings do not promise it.", promise.because);
     }
     promise
 }
 
-/// A duplicate or reordered record of a producer to which the promise applies.
+/// Rules on a duplicate or reordered record of a producer to which the promise applies.
 fn idempotence_ruling(finding: &Finding, producer: &ProducerFacts, inputs: &Inputs) -> Ruling {
     // For example, librdkafka's issue 4953.
     if finding.outcome.as_deref() == Some("new epoch") {
@@ -89,13 +91,14 @@ fn idempotence_ruling(finding: &Finding, producer: &ProducerFacts, inputs: &Inpu
     }
 }
 
-/// With several requests in flight, librdkafka also starts a new epoch without any failed send.
-/// Only the batches of a duplicate show that.
+/// Whether a duplicate may come from a new producer epoch that only its batches would show, and
+/// these were not read. With several requests in flight, librdkafka can start a new epoch even
+/// without a failed send.
 fn has_unread_epochs(producer: &ProducerFacts, finding: &Finding, inputs: &Inputs) -> bool {
     let was_read = inputs.replicas.iter().flat_map(|report| &report.logs).any(|log| {
         log.log == finding.log
             && log.not_compared.is_none()
-            && Some(log.from) <= finding.first_offset
+            && finding.first_offset.is_some_and(|offset| log.from <= offset)
     });
     finding.kind == Kind::Duplicate
         && producer.settings.library.starts_with("librdkafka")

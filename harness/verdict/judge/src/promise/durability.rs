@@ -73,10 +73,10 @@ fn judge_losses(inputs: &Inputs) -> Losses {
     }
     // The number of findings is limited, the counts are exact.
     let judged: u64 = inputs.findings(Kind::LostWrite).map(|finding| finding.count).sum();
-    let lost = inputs.count(Kind::LostWrite);
-    if lost > judged {
+    let total = inputs.count(Kind::LostWrite);
+    if total > judged {
         let why = "there are more findings than can be judged one by one".to_string();
-        losses.add("others".into(), lost - judged, Coverage::Unknown(why));
+        losses.add("others".into(), total - judged, Coverage::Unknown(why));
     }
     losses
 }
@@ -88,24 +88,7 @@ pub(crate) fn promise(inputs: &Inputs, promised: String) -> Promise {
     let lost = losses.broken + losses.not_promised + losses.unknown;
     let unseen = inputs.count(Kind::Unseen);
     let (verdict, because, count) = if losses.broken > 0 {
-        let mut because = format!(
-            "{} lost, although {} had to survive. {}.",
-            counted(losses.broken, "record was", "records were"),
-            pronoun(losses.broken),
-            losses.why(VerdictKind::Broken)
-        );
-        if losses.not_promised > 0 {
-            let more = counted(losses.not_promised, "more was", "more were");
-            because += &format!(" {more} lost that did not have to survive.");
-        }
-        if losses.unknown > 0 {
-            because += &format!(
-                " {} lost, and it is unknown whether {} had to survive.",
-                counted(losses.unknown, "more was", "more were"),
-                pronoun(losses.unknown)
-            );
-        }
-        (VerdictKind::Broken, because, losses.broken)
+        (VerdictKind::Broken, why_broken(&losses), losses.broken)
     } else if losses.unknown > 0 {
         let because = format!(
             "{} lost, and it is unknown whether {} had to survive. {}.",
@@ -121,7 +104,7 @@ pub(crate) fn promise(inputs: &Inputs, promised: String) -> Promise {
             if unseen == 1 { "the record" } else { "the records" }
         );
         (VerdictKind::Unknown, because, unseen)
-    } else if let Some(because) = inputs.missing_check(&[Kind::LostWrite, Kind::ReadThenLost]) {
+    } else if let Some(because) = inputs.why_check_missing(&[Kind::LostWrite, Kind::ReadThenLost]) {
         (VerdictKind::Unknown, because, counts.ok_undecided)
     } else if counts.ok_undecided > 0 {
         let because = format!(
@@ -137,6 +120,27 @@ pub(crate) fn promise(inputs: &Inputs, promised: String) -> Promise {
     };
     let checks = names_of(&[Kind::LostWrite, Kind::Unseen, Kind::ReadThenLost]);
     Promise { name: "durability".into(), verdict, promised, because, count, checks }
+}
+
+fn why_broken(losses: &Losses) -> String {
+    let mut because = format!(
+        "{} lost, although {} had to survive. {}.",
+        counted(losses.broken, "record was", "records were"),
+        pronoun(losses.broken),
+        losses.why(VerdictKind::Broken)
+    );
+    if losses.not_promised > 0 {
+        let more = counted(losses.not_promised, "more was", "more were");
+        because += &format!(" {more} lost that did not have to survive.");
+    }
+    if losses.unknown > 0 {
+        because += &format!(
+            " {} lost, and it is unknown whether {} had to survive.",
+            counted(losses.unknown, "more was", "more were"),
+            pronoun(losses.unknown)
+        );
+    }
+    because
 }
 
 /// The word for this number of records.
@@ -162,20 +166,7 @@ fn nothing_broken(inputs: &Inputs, losses: &Losses, lost: u64) -> (VerdictKind, 
         let because = format!("{records} {outcome}. {}.", losses.why(VerdictKind::NotPromised));
         return (VerdictKind::NotPromised, because);
     }
-    let producers = inputs.facts.producers.iter().filter(|producer| producer.ok > 0);
-    let used_acks: BTreeSet<Acks> = producers.map(|producer| producer.settings.acks).collect();
-    let mut exposed = Losses::default();
-    // A topic that was deleted on request promises nothing.
-    for log in inputs.facts.logs.iter().filter(|log| !inputs.was_deleted(log.log)) {
-        let name = format!("{}-{}", log.topic, log.log.partition);
-        let Some(first_ms) = log.first_ok_ms else { continue };
-        for &acks in &used_acks {
-            let sends = Acknowledged { acks, first_ms, last_ms: first_ms };
-            if let Coverage::NotCovered(why) = coverage(log, sends, inputs) {
-                exposed.add(name.clone(), 1, Coverage::NotCovered(why));
-            }
-        }
-    }
+    let uncovered = uncovered_logs(inputs);
     if counts.unacknowledged > 0 && counts.ok == 0 {
         let accounted = counts.unacknowledged_read + counts.unacknowledged_missing;
         let removed = match counts.unacknowledged.saturating_sub(accounted) {
@@ -192,10 +183,10 @@ fn nothing_broken(inputs: &Inputs, losses: &Losses, lost: u64) -> (VerdictKind, 
         );
         return (VerdictKind::NotPromised, because);
     }
-    if exposed.not_promised > 0 {
+    if uncovered.not_promised > 0 {
         let because = format!(
             "No acknowledged record was lost, but the promise did not cover all faults. {}.",
-            exposed.why(VerdictKind::NotPromised)
+            uncovered.why(VerdictKind::NotPromised)
         );
         return (VerdictKind::NotPromised, because);
     }
@@ -210,4 +201,23 @@ fn nothing_broken(inputs: &Inputs, losses: &Losses, lost: u64) -> (VerdictKind, 
         ),
     };
     (VerdictKind::Held, all)
+}
+
+/// The logs whose records did not have to survive the faults, whether or not any was lost.
+fn uncovered_logs(inputs: &Inputs) -> Losses {
+    let producers = inputs.facts.producers.iter().filter(|producer| producer.ok > 0);
+    let used_acks: BTreeSet<Acks> = producers.map(|producer| producer.settings.acks).collect();
+    let mut uncovered = Losses::default();
+    // A topic that was deleted on request promises nothing.
+    for log in inputs.facts.logs.iter().filter(|log| !inputs.was_deleted(log.log)) {
+        let name = format!("{}-{}", log.topic, log.log.partition);
+        let Some(first_ms) = log.first_ok_ms else { continue };
+        for &acks in &used_acks {
+            let sends = Acknowledged { acks, first_ms, last_ms: first_ms };
+            if let Coverage::NotCovered(why) = coverage(log, sends, inputs) {
+                uncovered.add(name.clone(), 1, Coverage::NotCovered(why));
+            }
+        }
+    }
+    uncovered
 }

@@ -15,27 +15,28 @@ use model::unrecovered_log::UnrecoveredLog;
 use model::unrecovered_node::UnrecoveredNode;
 use model::verdict::{Promise, Unrecovered, VerdictKind};
 
+/// Collects a verdict on each node, log and reader that did not recover. The worst one decides.
 pub(crate) fn liveness(inputs: &Inputs) -> Promise {
     let liveness = inputs.liveness;
-    let stuck = inputs.count(Kind::Stuck);
+    let stuck_count = inputs.count(Kind::Stuck);
     let mut found: Vec<(VerdictKind, String)> = Vec::new();
-    found.extend(liveness.absent.iter().map(|absent| not_returned(absent, inputs)));
-    found.extend(never_recovered(inputs));
-    doubt(&mut found, too_short(inputs).or_else(|| was_unhealthy(inputs)));
+    found.extend(liveness.absent.iter().map(|absent| judge_absent_node(absent, inputs)));
+    found.extend(judge_unrecovered_logs(inputs));
+    make_unknown(&mut found, why_too_short(inputs).or_else(|| why_unhealthy_before(inputs)));
     if let Some(finding) = inputs.findings(Kind::Stuck).next() {
-        let because = format!("Found {} stuck. {}", number(stuck), finding.because);
+        let because = format!("Found {} stuck. {}", number(stuck_count), finding.because);
         let mut stuck = [(VerdictKind::Broken, because)];
         // Delays add up: a broker also throttles the empty response after a delay.
         if liveness.throttled_ms > 0 {
             let time = seconds(liveness.throttled_ms);
-            doubt(&mut stuck, Some(format!("a quota delayed consumers for up to {time}")));
+            make_unknown(&mut stuck, Some(format!("a quota delayed consumers for up to {time}")));
         }
         // The readers may need a node whose absence is not the cluster's failure.
         let excused = liveness.absent.iter().find(|absent| absent.excuse.is_some());
-        doubt(&mut stuck, excused.map(|absent| format!("{} did not return", absent.node)));
+        make_unknown(&mut stuck, excused.map(|absent| format!("{} did not return", absent.node)));
         found.extend(stuck);
     }
-    doubt(&mut found, not_healed(inputs));
+    make_unknown(&mut found, why_not_healed(inputs));
     found.extend(liveness.unrecovered_others.iter().map(|why| {
         (VerdictKind::Unknown, format!("highwater did not see a complete recovery: {why}."))
     }));
@@ -60,27 +61,27 @@ pub(crate) fn liveness(inputs: &Inputs) -> Promise {
             liveness.deadline_ms.div_ceil(1000)
         ),
         because,
-        count: (liveness.never_recovered.len() + liveness.absent.len()) as u64 + stuck,
+        count: (liveness.never_recovered.len() + liveness.absent.len()) as u64 + stuck_count,
         checks: names_of(&[Kind::Stuck]),
     }
 }
 
 /// The nodes and the logs that break the promise.
 pub(crate) fn violations(inputs: &Inputs) -> Unrecovered {
-    if too_short(inputs).or(was_unhealthy(inputs)).or(not_healed(inputs)).is_some() {
+    if why_too_short(inputs).or(why_unhealthy_before(inputs)).or(why_not_healed(inputs)).is_some() {
         return Unrecovered::default();
     }
     let mut nodes = inputs.liveness.absent.clone();
     nodes.retain(|node| matches!(ruling(node, inputs), Ruling::Broken));
     let mut logs = inputs.liveness.never_recovered.clone();
     logs.retain(|log| {
-        matches!(waits_for_an_operator(log, inputs), None | Some(Coverage::Covered(_)))
+        matches!(coverage_if_leaderless(log, inputs), None | Some(Coverage::Covered(_)))
     });
     Unrecovered { nodes: nodes.into_iter().map(|node| node.node).collect(), logs }
 }
 
-/// With a reason for doubt, what is broken so far becomes unknown.
-fn doubt(found: &mut [(VerdictKind, String)], why: Option<String>) {
+/// If there is a reason for doubt, makes each broken verdict unknown, and appends the reason.
+fn make_unknown(found: &mut [(VerdictKind, String)], why: Option<String>) {
     let Some(why) = why else { return };
     for (verdict, because) in found.iter_mut().filter(|(ruling, _)| *ruling == VerdictKind::Broken)
     {
@@ -88,15 +89,17 @@ fn doubt(found: &mut [(VerdictKind, String)], why: Option<String>) {
     }
 }
 
-/// The promise applies only after highwater has undone all that it did.
-fn not_healed(inputs: &Inputs) -> Option<String> {
+/// Why the cluster may still be harmed. The promise applies only after highwater has undone all
+/// that it did.
+fn why_not_healed(inputs: &Inputs) -> Option<String> {
     if inputs.has_other_actors() {
         return Some(
             "highwater cannot know whether others have ended their work on the cluster".into(),
         );
     }
     let is_on_node = |fault: &&FaultRecord| fault.sides().any(|on| inputs.brokers.contains_key(on));
-    // Its mechanism may have restored the broker at an address that its followers cannot reach.
+    // A fault's mechanism may have restored such a broker at an address that its followers cannot
+    // reach.
     let leads_unrecovered_log = |node: &String| {
         let mut leaders = inputs.liveness.never_recovered.iter().filter_map(|log| log.leader);
         leaders.any(|leader| inputs.node_id(node) == Some(leader))
@@ -110,7 +113,7 @@ fn not_healed(inputs: &Inputs) -> Option<String> {
     active.map(|fault| format!("fault {} ({}) may still be active", fault.id, fault.name))
 }
 
-fn not_returned(absent: &UnrecoveredNode, inputs: &Inputs) -> (VerdictKind, String) {
+fn judge_absent_node(absent: &UnrecoveredNode, inputs: &Inputs) -> (VerdictKind, String) {
     let observed = format!("not-returned: {}", absent.because);
     match ruling(absent, inputs) {
         Ruling::Broken => (VerdictKind::Broken, format!("{observed}.")),
@@ -127,7 +130,7 @@ fn not_returned(absent: &UnrecoveredNode, inputs: &Inputs) -> (VerdictKind, Stri
 
 /// Why the cluster did not have the whole time to recover: the harness paused, which also stops its
 /// proxies and file systems. After that, the limit is longer by the pause. `None`: it had the time.
-fn too_short(inputs: &Inputs) -> Option<String> {
+fn why_too_short(inputs: &Inputs) -> Option<String> {
     let phases = &inputs.facts.phases;
     let (healed_ms, _) = phases.iter().rfind(|(_, phase)| *phase == Phase::Settle)?;
     let checked = phases.iter().find(|(at_ms, phase)| *phase > Phase::Settle && at_ms >= healed_ms);
@@ -145,9 +148,9 @@ fn too_short(inputs: &Inputs) -> Option<String> {
     })
 }
 
-/// A cluster that did not work before the first fault, such as one on a machine that is too busy,
-/// does not show how it recovers.
-fn was_unhealthy(inputs: &Inputs) -> Option<String> {
+/// Why the cluster may have been unhealthy even without faults. Such a cluster, for example on a
+/// machine that is too busy, does not show how it recovers.
+fn why_unhealthy_before(inputs: &Inputs) -> Option<String> {
     let has_faults = inputs.faults.iter().any(|fault| fault.asked_ms.is_some());
     if inputs.baseline.is_none() && inputs.interrupted.is_some() && !has_faults {
         return Some("the run ended before it had seen the cluster healthy".to_string());
@@ -163,7 +166,7 @@ fn was_unhealthy(inputs: &Inputs) -> Option<String> {
     None
 }
 
-fn never_recovered(inputs: &Inputs) -> Option<(VerdictKind, String)> {
+fn judge_unrecovered_logs(inputs: &Inputs) -> Option<(VerdictKind, String)> {
     let never = &inputs.liveness.never_recovered;
     if never.is_empty() {
         return None;
@@ -174,7 +177,7 @@ fn never_recovered(inputs: &Inputs) -> Option<(VerdictKind, String)> {
     let found = format!("never-recovered: {shown}{more}.");
     let (mut excuse, mut doubt) = (None, None);
     for unrecovered in never {
-        match waits_for_an_operator(unrecovered, inputs) {
+        match coverage_if_leaderless(unrecovered, inputs) {
             None | Some(Coverage::Covered(_)) => return Some((VerdictKind::Broken, found)),
             Some(Coverage::NotCovered(why)) => excuse = excuse.or(Some(why)),
             Some(Coverage::Unknown(why)) => doubt = doubt.or(Some(why)),
@@ -193,10 +196,10 @@ fn never_recovered(inputs: &Inputs) -> Option<(VerdictKind, String)> {
     })
 }
 
-/// Whether a log has no leader and cannot elect one, because every copy that was in sync was
-/// destroyed: then its records are not covered. `None`: an unclean election is allowed, or the log
-/// has a leader and lacks something else.
-fn waits_for_an_operator(never: &UnrecoveredLog, inputs: &Inputs) -> Option<Coverage> {
+/// For a log without a leader that may not elect one uncleanly: whether its records had to survive.
+/// If not, every in-sync copy was destroyed, and the log waits for an operator. `None`: an unclean
+/// election is allowed, or the log has a leader and lacks something else.
+fn coverage_if_leaderless(never: &UnrecoveredLog, inputs: &Inputs) -> Option<Coverage> {
     let (name, number) = never.partition.as_ref()?;
     let log =
         inputs.facts.logs.iter().find(|log| log.topic == *name && log.log.partition == *number)?;

@@ -85,13 +85,12 @@ fn may_be_from_replaced_leader(finding: &Finding, inputs: &Inputs) -> Option<boo
     let timeline = Timeline::new(log, inputs);
     let sent_ms = sent_ms(finding);
     // A broker that joins the ISR has fetched from the leader, so it knows that it was replaced.
-    let joins = timeline.states.windows(2).filter(|pair| {
+    let mut joins_ms = timeline.states.windows(2).filter_map(|pair| {
         let (before, after) = (pair[0], pair[1]);
-        after.leader != delivering
-            && after.isr.contains(&delivering)
-            && !before.isr.contains(&delivering)
+        let has_joined = after.isr.contains(&delivering) && !before.isr.contains(&delivering);
+        (has_joined && after.leader != delivering).then_some(after.at_ms)
     });
-    let joined_ms = joins.map(|pair| pair[1].at_ms).rfind(|at_ms| *at_ms <= confirmed.at_ms);
+    let joined_ms = joins_ms.rfind(|at_ms| *at_ms <= confirmed.at_ms);
     let from_ms = sent_ms.max(joined_ms.unwrap_or(0));
     // An observation is later than the election, so this leader was elected before that time.
     let leader = timeline.states.iter().rfind(|state| state.at_ms <= from_ms)?.leader;

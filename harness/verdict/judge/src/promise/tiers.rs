@@ -41,7 +41,7 @@ pub(crate) fn remote_reads(inputs: &Inputs) -> Option<Promise> {
         number(historical),
         number(tiers.final_remote_records)
     );
-    let doubt = missing_proof(tiers, inputs);
+    let doubt = why_unproven(tiers, inputs);
     Some(Promise {
         name: "remote-reads".into(),
         verdict: if doubt.is_some() { VerdictKind::Unknown } else { VerdictKind::Held },
@@ -58,18 +58,21 @@ fn tiered(tiers: &TierFacts) -> impl Iterator<Item = &LogTiers> {
     tiers.logs.iter().filter(|log| log.is_tiered)
 }
 
-fn missing_proof(tiers: &TierFacts, inputs: &Inputs) -> Option<&'static str> {
+/// Why the run does not show that the remote tier was read during the faults.
+fn why_unproven(tiers: &TierFacts, inputs: &Inputs) -> Option<&'static str> {
     let observed = || tiered(tiers).flat_map(|log| &log.offsets).map(|(_, offsets)| offsets);
     let faults = || inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
     let first_ms = faults().filter_map(|fault| fault.asked_ms).min().unwrap_or(0);
     let last_ms = faults().filter_map(|fault| fault.cleared_ms).max().unwrap_or(u64::MAX);
     let fault_period_ms = first_ms..=last_ms.saturating_add(RESUMPTION_MS);
     let mut received_ms = tiers.reads.iter().filter_map(|read| read.first_remote_ms);
-    Some(if observed().next().is_none() {
-        "No broker reported the local log start offset of a tiered topic. That needs \
-         remote.storage.enable=true in force, and ListOffsets version 8 (Kafka 3.6)."
+    if observed().next().is_none() {
+        Some(
+            "No broker reported the local log start offset of a tiered topic. That needs \
+             remote.storage.enable=true in force, and ListOffsets version 8 (Kafka 3.6).",
+        )
     } else if observed().all(|offsets| offsets.remote_only() == 0) {
-        match observed().any(|offsets| offsets.last_uploaded.is_some()) {
+        Some(match observed().any(|offsets| offsets.last_uploaded.is_some()) {
             true => {
                 "Segments were uploaded, but no record left the disks of all replicas. Make \
                  `time.run` longer than local.retention.ms and the brokers' \
@@ -80,21 +83,24 @@ fn missing_proof(tiers: &TierFacts, inputs: &Inputs) -> Option<&'static str> {
                  than segment.bytes to each partition, increase `time.run`, or see the brokers' \
                  logs for errors of the store."
             }
-        }
+        })
     } else if tiers.reads.first().is_some_and(|read| read.began_ms > last_ms) {
-        "The remote tier was first read after the last fault; increase `time.baseline`."
+        Some("The remote tier was first read after the last fault; increase `time.baseline`.")
     } else if !received_ms.any(|at_ms| fault_period_ms.contains(&at_ms)) {
-        "Local segments were deleted, but no historical reader received a record from the remote \
-         tier at the time of the faults; see their errors in the report, and the brokers' logs."
+        Some(
+            "Local segments were deleted, but no historical reader received a record from the \
+             remote tier at the time of the faults; see their errors in the report, and the \
+             brokers' logs.",
+        )
     } else {
-        return None;
-    })
+        None
+    }
 }
 
 /// What a run that has read from the remote tier still says nothing about.
 pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
     let tiers = inputs.facts.tiers.as_ref();
-    let Some(tiers) = tiers.filter(|tiers| missing_proof(tiers, inputs).is_none()) else {
+    let Some(tiers) = tiers.filter(|tiers| why_unproven(tiers, inputs).is_none()) else {
         return Vec::new();
     };
     let mut items = Vec::new();
@@ -107,10 +113,10 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
         items.push(format!("the remote tier of {}{more}: no record was read from it", log.name()));
     }
     for (is_committed, level) in [(true, "read_committed"), (false, "read_uncommitted")] {
-        let counts = |read: &HistoricalRead| {
+        let is_remote_read = |read: &HistoricalRead| {
             read.is_read_committed == is_committed && read.remote_records > 0
         };
-        if !tiers.reads.iter().any(counts) {
+        if !tiers.reads.iter().any(is_remote_read) {
             items.push(format!("historical reads with {level}: none received a remote record"));
         }
     }
@@ -119,7 +125,8 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
     let is_noticed = |fault: &FaultRecord| {
         let mut failed = tiers.reads.iter().filter(|read| !read.errors.is_empty());
         failed.any(|read| {
-            fault.asked_ms <= Some(read.ended_ms) && Some(read.began_ms) <= fault.healed_ms
+            fault.asked_ms.is_none_or(|asked_ms| asked_ms <= read.ended_ms)
+                && fault.healed_ms.is_some_and(|healed_ms| read.began_ms <= healed_ms)
         })
     };
     let is_unnoticed = object_losses().next().is_some() && !object_losses().any(is_noticed);
@@ -140,6 +147,7 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
         items.push("retention in the remote tier: it removed no record during the run".into());
     } else {
         let run_ms = inputs.facts.last_event_ms.cast_signed();
+        // Each limit is tested alone: an age or a size of -1 reaches no limit.
         for (limit, age_ms, bytes) in [("time", run_ms, -1), ("size", -1, i64::MAX)] {
             if !inputs
                 .topic_settings()

@@ -11,7 +11,7 @@ use model::finding::Kind;
 use model::verdict::Promise;
 
 pub(crate) fn isolation(inputs: &Inputs) -> Promise {
-    let kinds = vec![Kind::Resurrected];
+    let mut kinds = vec![Kind::Resurrected];
     if !has_transactions(inputs) {
         let promised = "a record whose send failed is never read";
         return judge_findings("isolation", promised, &kinds, inputs, |_| Ruling::Broken);
@@ -19,7 +19,7 @@ pub(crate) fn isolation(inputs: &Inputs) -> Promise {
     let promised = "a record whose send failed is never read, and a read_committed reader receives \
                     no record of a transaction that was aborted or whose commit was not requested \
                     yet";
-    let mut kinds = [kinds, vec![Kind::G1a, Kind::G1b, Kind::PrecommittedRead]].concat();
+    kinds.extend([Kind::G1a, Kind::G1b, Kind::PrecommittedRead]);
     let with_reads = Kind::CYCLES.into_iter().filter(|kind| kind.has_reads());
     kinds.extend(with_reads.filter(|kind| inputs.check(*kind).is_some()));
     judge_findings("isolation", promised, &kinds, inputs, |_| Ruling::Broken)

@@ -10,63 +10,68 @@ pub(crate) fn check(partition: &Partition, ledger: &mut Ledger) {
     use Subject::{CatchUp, Completeness, ExactlyOnce, Integrity, Isolation};
     let copied = partition.committed().filter(|record| record.is_copied()).count();
     for subject in [Completeness, Integrity, ExactlyOnce, CatchUp] {
-        ledger.examine(subject, copied);
+        ledger.count_examined(subject, copied);
     }
-    if let Some(why) = partition.doubt() {
+    if let Some(why) = partition.why_incomparable() {
         for subject in [Completeness, Integrity, ExactlyOnce, CatchUp, Isolation] {
-            ledger.miss(subject, &why);
+            ledger.note_unobserved(subject, &why);
         }
     }
-    if let Some(why) = partition.unexplained_removal() {
-        ledger.miss(Completeness, why);
+    if let Some(why) = partition.why_removal_is_unexplained() {
+        ledger.note_unobserved(Completeness, why);
     }
-    let mut check = Check { partition, ledger, unless_removed: partition.unless_removed() };
-    check.missing();
-    check.order();
-    check.content();
-    check.orphans();
-    check.foreign();
-    check.circulation();
-    check.duplicates();
-    check.aborted();
+    let mut checker =
+        RecordChecker { partition, ledger, unless_removed: partition.unless_removed() };
+    checker.check_missing();
+    checker.check_order();
+    checker.check_content();
+    checker.check_orphans();
+    checker.check_foreign();
+    checker.check_circulation();
+    checker.check_duplicates();
+    checker.check_aborted();
 }
 
-struct Check<'a> {
+struct RecordChecker<'a> {
     partition: &'a Partition<'a>,
     ledger: &'a mut Ledger,
+    /// [`Partition::unless_removed`], computed once.
     unless_removed: Ruling,
 }
 
-impl Check<'_> {
-    fn missing(&mut self) {
+impl RecordChecker<'_> {
+    fn check_missing(&mut self) {
         let (passed, rest) = self.partition.split_at_mirror();
         let runs = passed.split(Record::is_copied).filter(|run| !run.is_empty());
         for run in runs {
-            self.missing_run(run, Kind::Gap, "the copy has later records, but lacks");
+            self.report_missing(run, Kind::Gap, "the copy has later records, but lacks");
         }
-        self.missing_run(rest, Kind::Behind, "at the end the copy lacks the last");
+        self.report_missing(rest, Kind::Behind, "at the end the copy lacks the last");
     }
 
-    /// `run`: neighbours in the source, none of which is in the copy.
-    fn missing_run(&mut self, run: &[Record], kind: Kind, text: &str) {
+    /// Reports a run of consecutive records of the source, none of which is in the copy. Those that
+    /// the copy once had are a `LostCopy`, and the others an anomaly of this `kind`.
+    fn report_missing(&mut self, run: &[Record], kind: Kind, text: &str) {
         let Partition { source, copy, source_topic, copy_topic, truncated, .. } = self.partition;
-        let (lost, unseen): (Vec<_>, Vec<_>) = (run.iter().filter(|record| record.is_committed()))
-            .partition(|record| record.has_lost_copy);
-        let target_loss = Ruling::after_loss(copy_topic, true);
+        let committed = run.iter().filter(|record| record.is_committed());
+        let (lost, unseen): (Vec<_>, Vec<_>) = committed.partition(|record| record.has_lost_copy);
+        let target_loss = Ruling::after_proven_loss(copy_topic);
         let has_lost = !lost.is_empty();
         let lost_text = "the copy had, and has lost,";
         self.report_records(Kind::LostCopy, lost_text, lost, target_loss.clone());
         let (Some(first), Some(last)) = (unseen.first(), unseen.last()) else { return };
         // A mirror's position has no leader epoch, so it skips what replaces truncated records.
         let span = first.row.offset..=last.row.offset;
-        let proven = match truncated.iter().any(|row| span.contains(&row.offset)) {
-            true => Ruling::after_loss(source_topic, true),
-            false if has_lost => target_loss,
-            false => Ruling::Broken,
+        let proven = if truncated.iter().any(|row| span.contains(&row.offset)) {
+            Ruling::after_proven_loss(source_topic)
+        } else if has_lost {
+            target_loss
+        } else {
+            Ruling::Broken
         };
         let may_be_removed = source_topic.is_compacted
             || copy_topic.is_compacted
-            || copy.log.start() > 0 && !self.follows_retained_copy(first);
+            || (copy.log.start() > 0 && !self.follows_retained_copy(first));
         let expired = "the source has removed them, possibly before the mirror could read them";
         let ruling = proven
             .or(Ruling::unknown_if(last.row.offset < source.log.start(), expired))
@@ -88,7 +93,7 @@ impl Check<'_> {
     }
 
     /// A restarted task copies records again, so only the first copy of each counts.
-    fn order(&mut self) {
+    fn check_order(&mut self) {
         let mut late = Vec::new();
         // The lowest offset in the copy of this record and of all later ones.
         let mut lowest = i64::MAX;
@@ -104,8 +109,8 @@ impl Check<'_> {
         self.report_records(Kind::Reordered, "in the copy, later records precede", late, ruling);
     }
 
-    /// The stamp alone proves these.
-    fn content(&mut self) {
+    /// Reports changed and misplaced records. Their stamps alone prove that, so nothing excuses it.
+    fn check_content(&mut self) {
         let Partition { strays, copy_topic, number, .. } = self.partition;
         for (content, kind, text) in [
             (Content::Changed, Kind::Changed, "the content differs from what was sent in"),
@@ -118,20 +123,27 @@ impl Check<'_> {
         }
     }
 
-    fn orphans(&mut self) {
+    /// Reports intact records of the copy that the source does not have.
+    fn check_orphans(&mut self) {
         let partition @ Partition { strays, truncated, source, source_topic, .. } = self.partition;
-        let truncated: FxHashSet<_> = truncated.iter().map(|row| row.key).collect();
+        let truncated_keys: FxHashSet<_> = truncated.iter().map(|row| row.key).collect();
         let intact = strays.iter().copied().filter(|row| row.content == Content::Intact);
-        let (lost, unseen): (Vec<_>, Vec<_>) = intact.partition(|row| truncated.contains(&row.key));
+        let (lost, unseen): (Vec<_>, Vec<_>) =
+            intact.partition(|row| truncated_keys.contains(&row.key));
         if let Some(anomaly) = summary(Kind::Orphan, "the source had, and has lost,", lost, "copy")
         {
-            partition.report(self.ledger, anomaly, Ruling::after_loss(source_topic, true));
+            partition.report(self.ledger, anomaly, Ruling::after_proven_loss(source_topic));
         }
         if let Some(anomaly) = summary(Kind::Orphan, "the source does not have", unseen, "copy") {
             let end = source.log.bounds.as_ref().map_or(0, |bounds| bounds.end);
             let may_be_aborted =
                 !source.log.was_read_uncommitted && !source.log.is_dense_below(end);
-            let ruling = Ruling::after_loss(source_topic, !truncated.is_empty())
+            let source_loss = if truncated.is_empty() {
+                Ruling::after_possible_loss(source_topic)
+            } else {
+                Ruling::after_proven_loss(source_topic)
+            };
+            let ruling = source_loss
                 .or(self.unless_removed.clone())
                 .or(Ruling::unknown_if(may_be_aborted, "they may be of aborted transactions"));
             partition.report(self.ledger, anomaly, ruling);
@@ -139,7 +151,7 @@ impl Check<'_> {
     }
 
     /// Records without a stamp cannot be matched, only counted.
-    fn foreign(&mut self) {
+    fn check_foreign(&mut self) {
         let partition @ Partition { source, copy, .. } = self.partition;
         let count = copy.log.foreign.len().saturating_sub(source.log.foreign.len()) as u64;
         if count == 0 {
@@ -155,9 +167,10 @@ impl Check<'_> {
         partition.report(self.ledger, anomaly, ruling.or(self.unless_removed.clone()));
     }
 
-    /// With identical names a loop creates no topic: it appends the records to their own source
-    /// again and again. The retries of a producer repeat only a few of them.
-    fn circulation(&mut self) {
+    /// Reports a loop if most records are in the source three times or more. With identical names a
+    /// loop creates no topic: it appends the records to their own source again and again. The
+    /// retries of a producer repeat only a few of them.
+    fn check_circulation(&mut self) {
         let Partition { records, source_topic, copy_topic, number, .. } = self.partition;
         let repeated = records.iter().filter(|record| record.times_in_source > 2);
         let text = "the source has at least three copies of";
@@ -170,7 +183,7 @@ impl Check<'_> {
         }
     }
 
-    fn duplicates(&mut self) {
+    fn check_duplicates(&mut self) {
         if self.partition.claims.exactly_once {
             let repeated = self.partition.records.iter().filter(|record| record.duplicates() > 0);
             let ruling = self.partition.unless_lossy();
@@ -178,14 +191,16 @@ impl Check<'_> {
         }
     }
 
-    fn aborted(&mut self) {
+    fn check_aborted(&mut self) {
         let partition = self.partition;
-        // Only those that the mirror has passed can show what it does with them.
-        let aborted = (partition.split_at_mirror().0.iter())
+        // Only aborted records that the mirror has passed can show what it does with them.
+        let (passed, _) = partition.split_at_mirror();
+        let aborted = passed
+            .iter()
             .filter(|record| !record.is_committed() && partition.source.log.lacks(record.row));
-        self.ledger.examine(Subject::Isolation, aborted.clone().count());
+        self.ledger.count_examined(Subject::Isolation, aborted.clone().count());
         let ruling = match partition.claims.read_committed {
-            true => Ruling::after_loss(partition.source_topic, false),
+            true => Ruling::after_possible_loss(partition.source_topic),
             false => Ruling::NotPromised("the mirror does not use read_committed".into()),
         };
         let copied = aborted.filter(|record| record.is_copied());
@@ -207,7 +222,8 @@ impl Check<'_> {
     }
 }
 
-/// `{text} 3 records (offsets 7 to 9 of the {side})`; `None` without rows.
+/// Summarises the rows as one anomaly: `{text} 3 records (offsets 7 to 9 of the {side})`. `None`:
+/// there are no rows.
 pub(super) fn summary<'a>(
     kind: Kind,
     text: &str,

@@ -11,50 +11,57 @@ const UNCLEAN: &str = "unclean.leader.election.enable";
 
 pub(crate) fn check(observed: &Observed, flow: &Flow, ledger: &mut Ledger) {
     let (source, copy) = observed.topics_of(flow);
-    let mut check = Check { observed, source, copy, ledger };
-    if observed.is_only_a_name(flow) {
-        return check.acls();
+    let mut checker = TopicChecker { observed, source, copy, ledger };
+    if observed.has_only_acls(flow) {
+        return checker.check_acls();
     }
-    check.loops();
-    // The batches and ACLs of such a copy are not only the mirror's.
+    checker.check_loops();
+    // If the drill's producers write to the copy, its batches and ACLs are not only the mirror's.
     let is_shared = copy.has_producers();
     if flow.claims.exactly_once && !is_shared {
-        check.transactions();
+        checker.check_transactions();
     }
     if flow.claims.acls && !is_shared {
-        check.acls();
+        checker.check_acls();
     }
     let (Some(source_settings), Some(copy_settings)) = (&source.settings, &copy.settings) else {
         let why = format!("the settings of {source} or of its copy could not be read");
-        return ledger.miss(Subject::Settings, why);
+        return ledger.note_unobserved(Subject::Settings, why);
     };
-    check.durability(source_settings, copy_settings);
+    checker.check_durability(source_settings, copy_settings);
     if flow.claims.settings {
-        check.settings(source_settings, copy_settings);
+        checker.check_settings(source_settings, copy_settings);
     }
 }
 
-struct Check<'a> {
+struct TopicChecker<'a> {
     observed: &'a Observed,
     source: &'a Topic,
     copy: &'a Topic,
     ledger: &'a mut Ledger,
 }
 
-impl Check<'_> {
+impl TopicChecker<'_> {
     fn report(&mut self, kind: Kind, count: u64, text: String, ruling: Ruling) {
         self.ledger.add(self.copy, None, Anomaly { kind, count, at_ms: None, text }, ruling);
     }
 
-    fn loops(&mut self) {
+    /// Looks for a copy of the copy: an undeclared topic on the source's cluster whose name ends
+    /// with the name of the copy.
+    fn check_loops(&mut self) {
         let (site, copy) = (self.source.site, self.copy);
         let Some(listed) = self.observed.listed.get(&site) else {
-            return self.ledger.miss(Subject::Loops, format!("{site} did not list its topics"));
+            return self
+                .ledger
+                .note_unobserved(Subject::Loops, format!("{site} did not list its topics"));
         };
-        self.ledger.examine(Subject::Loops, 1);
-        let known = || self.observed.topics.values().filter(|topic| topic.site == site);
-        let mut others = listed.iter().filter(|name| known().all(|topic| topic.name != **name));
-        if let Some(name) = others.find(|name| name.ends_with(&copy.name)) {
+        self.ledger.count_examined(Subject::Loops, 1);
+        let is_declared = |name: &str| {
+            self.observed.topics.values().any(|topic| topic.site == site && topic.name == name)
+        };
+        if let Some(name) =
+            listed.iter().find(|name| !is_declared(name) && name.ends_with(&copy.name))
+        {
             self.report(
                 Kind::Loop,
                 1,
@@ -64,11 +71,13 @@ impl Check<'_> {
         }
     }
 
-    fn transactions(&mut self) {
+    fn check_transactions(&mut self) {
         let partitions = self.copy.activity.values();
         let plain: u64 = partitions.clone().map(|partition| partition.plain_batches).sum();
-        let all = plain
-            + partitions.clone().map(|partition| partition.transactional_batches).sum::<u64>();
+        let transactional: u64 =
+            partitions.clone().map(|partition| partition.transactional_batches).sum();
+        let all = plain + transactional;
+        let has_records = partitions.clone().any(|partition| !partition.log.rows.is_empty());
         if plain > 0 {
             let text = format!(
                 "exactly-once is not in effect: {} of {} sampled batches are not transactional",
@@ -76,40 +85,39 @@ impl Check<'_> {
                 number(all)
             );
             self.report(Kind::NotTransactional, plain, text, Ruling::Broken);
-        } else if all == 0 && partitions.into_iter().any(|partition| !partition.log.rows.is_empty())
-        {
+        } else if all == 0 && has_records {
             let why = format!("no transaction was observed in {}", self.copy);
-            self.ledger.miss(Subject::ExactlyOnce, why);
+            self.ledger.note_unobserved(Subject::ExactlyOnce, why);
         }
     }
 
-    fn settings(&mut self, source: &Settings, copy: &Settings) {
-        let late = Ruling::after_waiting(self.observed);
-        self.ledger.examine(Subject::Settings, 1);
+    fn check_settings(&mut self, source: &Settings, copy: &Settings) {
+        let ruling = Ruling::after_waiting(self.observed);
+        self.ledger.count_examined(Subject::Settings, 1);
         if copy.partitions < source.partitions {
             let text = differs("the number of partitions", copy.partitions, source.partitions);
-            self.report(Kind::Setting, 1, text, late.clone());
+            self.report(Kind::Setting, 1, text, ruling.clone());
         }
         for name in source.overridden.iter().filter(|name| !is_excluded(name)) {
             let Some(expected) = source.properties.get(name) else { continue };
-            self.ledger.examine(Subject::Settings, 1);
+            self.ledger.count_examined(Subject::Settings, 1);
             let actual = copy.properties.get(name).map_or("not set", String::as_str);
             if actual != expected {
-                self.report(Kind::Setting, 1, differs(name, actual, expected), late.clone());
+                self.report(Kind::Setting, 1, differs(name, actual, expected), ruling.clone());
             }
         }
     }
 
-    fn durability(&mut self, source: &Settings, copy: &Settings) {
+    fn check_durability(&mut self, source: &Settings, copy: &Settings) {
         let mut weaker = Vec::new();
         if copy.replication_factor < source.replication_factor {
             let name = "the replication factor";
             weaker.push(differs(name, copy.replication_factor, source.replication_factor));
         }
-        if let (Some(copy), Some(source)) = (min_isr(copy), min_isr(source))
-            && copy < source
+        if let (Some(on_copy), Some(on_source)) = (min_isr(copy), min_isr(source))
+            && on_copy < on_source
         {
-            weaker.push(differs(MIN_ISR, copy, source));
+            weaker.push(differs(MIN_ISR, on_copy, on_source));
         }
         if is_unclean(copy) == Some(true) && is_unclean(source) == Some(false) {
             weaker.push(differs(UNCLEAN, true, false));
@@ -127,19 +135,20 @@ impl Check<'_> {
     }
 
     /// Only the mirror may write to a copy: `ALL` becomes `READ`, and `WRITE` is left out.
-    fn acls(&mut self) {
+    fn check_acls(&mut self) {
         let (Some(source), Some(copy)) = (&self.source.acls, &self.copy.acls) else { return };
-        self.ledger.examine(Subject::Acls, source.len());
+        self.ledger.count_examined(Subject::Acls, source.len());
         for acl in source {
             let expected = match (acl.allow, acl.operation.as_str()) {
                 (true, "WRITE") => None,
                 (true, "ALL") => Some(Acl { operation: "READ".into(), ..acl.clone() }),
                 _ => Some(acl.clone()),
             };
-            if expected.as_ref() != Some(acl) && copy.contains(acl) {
+            let allows_writes = expected.as_ref() != Some(acl);
+            if allows_writes && copy.contains(acl) {
                 let text = format!("the copy has {}, which lets it write", describe(acl));
                 self.report(Kind::Acl, 1, text, Ruling::Broken);
-            } else if let Some(missing) = expected.filter(|acl| !copy.contains(acl)) {
+            } else if let Some(missing) = expected.filter(|wanted| !copy.contains(wanted)) {
                 let text = format!("the copy lacks {}", describe(&missing));
                 self.report(Kind::Acl, 1, text, Ruling::after_waiting(self.observed));
             }
@@ -147,7 +156,7 @@ impl Check<'_> {
     }
 }
 
-/// The effective value, which the replication factor limits.
+/// The effective `min.insync.replicas`, which the replication factor limits.
 fn min_isr(settings: &Settings) -> Option<u32> {
     let configured: u32 = settings.properties.get(MIN_ISR)?.parse().ok()?;
     Some(configured.min(settings.replication_factor))

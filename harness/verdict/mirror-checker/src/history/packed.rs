@@ -1,24 +1,33 @@
 //! Stores a list of records as Base64 of variable-length differences: about 4 bytes a record.
 //!
-//! Each record is the difference of its offset, its session times 4 plus its class, and the
-//! difference of its sequence. A misplaced record adds the topic and partition of its stamp.
+//! A record is three numbers: the difference to the previous offset, its session with its class in
+//! the low bits, and the difference to the previous sequence. A misplaced record adds the topic and
+//! the partition of its stamp.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use model::history::{LogRef, RecordId, Seen, Session, TopicRef};
 use serde::{Deserialize, Deserializer, Serializer, de};
 
+// The classes of records, one for each variant of `Seen`.
+const INTACT: i64 = 0;
+const CORRUPTED: i64 = 1;
+const MISPLACED: i64 = 2;
+const FOREIGN: i64 = 3;
+const CLASS_BITS: u32 = 2;
+const CLASS_MASK: i64 = (1 << CLASS_BITS) - 1;
+
 pub(super) fn serialize<S: Serializer>(records: &[(i64, Seen)], to: S) -> Result<S::Ok, S::Error> {
     let (mut bytes, mut last_offset, mut last_sequence) = (Vec::new(), 0, 0);
     for &(offset, seen) in records {
         let (class, id) = match seen {
-            Seen::Record(id) => (0, id),
-            Seen::Corrupted(id) => (1, id),
-            Seen::Misplaced { id, .. } => (2, id),
-            Seen::Foreign => (3, RecordId { session: Session(0), sequence: last_sequence }),
+            Seen::Record(id) => (INTACT, id),
+            Seen::Corrupted(id) => (CORRUPTED, id),
+            Seen::Misplaced { id, .. } => (MISPLACED, id),
+            Seen::Foreign => (FOREIGN, RecordId { session: Session(0), sequence: last_sequence }),
         };
         put(&mut bytes, offset.wrapping_sub(last_offset));
-        put(&mut bytes, i64::from(id.session.0) * 4 + class);
+        put(&mut bytes, (i64::from(id.session.0) << CLASS_BITS) | class);
         put(&mut bytes, id.sequence.wrapping_sub(last_sequence) as i64);
         if let Seen::Misplaced { sent_to, .. } = seen {
             put(&mut bytes, sent_to.topic.0.into());
@@ -42,11 +51,11 @@ fn unpack(mut bytes: &[u8]) -> Option<Vec<(i64, Seen)>> {
         offset = offset.wrapping_add(take(&mut bytes)?);
         let tag = take(&mut bytes)?;
         sequence = sequence.wrapping_add_signed(take(&mut bytes)?);
-        let id = RecordId { session: Session((tag >> 2).try_into().ok()?), sequence };
-        let seen = match tag & 3 {
-            0 => Seen::Record(id),
-            1 => Seen::Corrupted(id),
-            2 => {
+        let id = RecordId { session: Session((tag >> CLASS_BITS).try_into().ok()?), sequence };
+        let seen = match tag & CLASS_MASK {
+            INTACT => Seen::Record(id),
+            CORRUPTED => Seen::Corrupted(id),
+            MISPLACED => {
                 let topic = TopicRef(take(&mut bytes)?.try_into().ok()?);
                 let partition = take(&mut bytes)?.try_into().ok()?;
                 Seen::Misplaced { id, sent_to: LogRef { topic, partition } }
@@ -58,6 +67,7 @@ fn unpack(mut bytes: &[u8]) -> Option<Vec<(i64, Seen)>> {
     Some(records)
 }
 
+/// Appends a zigzag varint, as in Kafka's record format.
 fn put(bytes: &mut Vec<u8>, value: i64) {
     let mut zigzag = ((value << 1) ^ (value >> 63)) as u64;
     while zigzag >= 0x80 {
@@ -67,6 +77,7 @@ fn put(bytes: &mut Vec<u8>, value: i64) {
     bytes.push(zigzag as u8);
 }
 
+/// Removes a zigzag varint from the start of `bytes`; `None`: it is incomplete or too long.
 fn take(bytes: &mut &[u8]) -> Option<i64> {
     let mut zigzag = 0;
     for shift in (0..64).step_by(7) {

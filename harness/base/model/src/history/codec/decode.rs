@@ -1,11 +1,18 @@
-//! The decoder.
+//! Decodes the blocks of a binary history, and finds where a truncated or damaged one ends.
 
 use super::super::varint::{Cursor, Malformed};
 use super::super::{Event, LogRef, Outcome, ReaderEvent, RecordId, Seen, Session, Time};
 use super::{
-    BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, Context, FILE_HEADER_BYTES, MAGIC, VERSION, apply,
+    BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, Context, FILE_HEADER_BYTES, MAGIC, VERSION, add_delta,
     log_ref, outcome, record_id, seen, tag,
 };
+
+// Positions within the file header and within a block header.
+const FILE_VERSION_AT: usize = 8;
+const FILE_CRC_AT: usize = 12;
+const BLOCK_LENGTH_AT: usize = 0;
+const BLOCK_EVENTS_AT: usize = 4;
+const BLOCK_CRC_AT: usize = 8;
 
 /// The file is not a highwater history, or has another version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -123,6 +130,7 @@ impl Decoder {
         self.position += bytes as u64;
     }
 
+    /// Checks and consumes the file header, unless that is done. `false`: more bytes are needed.
     fn read_header(&mut self) -> Result<bool, HeaderError> {
         if self.header_read {
             return Ok(true);
@@ -135,11 +143,11 @@ impl Decoder {
         if bytes.len() < FILE_HEADER_BYTES {
             return Ok(false);
         }
-        let crc = u32_at(bytes, 12);
-        if crc32c::crc32c(&bytes[..12]) != crc {
+        let crc = u32_at(bytes, FILE_CRC_AT);
+        if crc32c::crc32c(&bytes[..FILE_CRC_AT]) != crc {
             return Err(HeaderError::Checksum);
         }
-        let version = u16::from_le_bytes([bytes[8], bytes[9]]);
+        let version = u16::from_le_bytes([bytes[FILE_VERSION_AT], bytes[FILE_VERSION_AT + 1]]);
         if version != VERSION {
             return Err(HeaderError::Version(version));
         }
@@ -148,14 +156,14 @@ impl Decoder {
         Ok(true)
     }
 
-    /// Decodes the next block. `false`: more bytes are needed.
+    /// Decodes the next block into `ready`, or sets `truncated`. `false`: more bytes are needed.
     fn read_block(&mut self) -> bool {
         let bytes = &self.buffer[self.consumed..];
         if bytes.len() < BLOCK_HEADER_BYTES {
             return false;
         }
-        let length = u32_at(bytes, 0) as usize;
-        let events = u32_at(bytes, 4);
+        let length = u32_at(bytes, BLOCK_LENGTH_AT) as usize;
+        let events = u32_at(bytes, BLOCK_EVENTS_AT);
         if length > BLOCK_BYTES_MAX {
             let because = format!("a block header has the length {length}, which no block has");
             self.truncated = Some(FileEnd::Truncated { byte: self.position, because });
@@ -165,9 +173,9 @@ impl Decoder {
             return false;
         }
         let payload = &bytes[BLOCK_HEADER_BYTES..BLOCK_HEADER_BYTES + length];
-        let crc = crc32c::crc32c_append(crc32c::crc32c(&bytes[..8]), payload);
-        let decoded = if crc == u32_at(bytes, 8) {
-            decode_block(payload, events).map_err(|malformed| malformed.0)
+        let crc = crc32c::crc32c_append(crc32c::crc32c(&bytes[..BLOCK_CRC_AT]), payload);
+        let decoded = if crc == u32_at(bytes, BLOCK_CRC_AT) {
+            decode_block(payload, events).map_err(|Malformed(reason)| reason)
         } else {
             Err("its checksum does not match")
         };
@@ -236,7 +244,7 @@ fn decode_block(payload: &[u8], events: u32) -> Result<Vec<(Time, Event)>, Malfo
 
 fn decode_event(cursor: &mut Cursor, context: &mut Context) -> Result<(Time, Event), Malformed> {
     let first = cursor.u8()?;
-    let mono_ns = apply(context.mono_ns, cursor.i64()?);
+    let mono_ns = add_delta(context.mono_ns, cursor.i64()?);
     let mut wall_ms = context.predicted_wall_ms(mono_ns);
     if first & tag::WALL_AS_PREDICTED == 0 {
         wall_ms = wall_ms.wrapping_add(cursor.i64()?);
@@ -250,7 +258,7 @@ fn decode_event(cursor: &mut Cursor, context: &mut Context) -> Result<(Time, Eve
         tag::SEND => {
             let session = cursor.u32()?;
             let producer = context.producer(Session(session));
-            producer.sent = apply(producer.sent, cursor.i64()?);
+            producer.sent = add_delta(producer.sent, cursor.i64()?);
             let id = record_id(session, producer.sent);
             let log = decode_log(cursor)?;
             let intended_mono_ns = mono_ns.wrapping_sub(cursor.i64()? as u64);
@@ -275,7 +283,7 @@ fn decode_log(cursor: &mut Cursor) -> Result<LogRef, Malformed> {
 fn decode_sent(cursor: &mut Cursor, context: &mut Context) -> Result<Event, Malformed> {
     let session = cursor.u32()?;
     let producer = context.producer(Session(session));
-    producer.completed = apply(producer.completed, cursor.i64()?);
+    producer.completed = add_delta(producer.completed, cursor.i64()?);
     let id = record_id(session, producer.completed);
     let code = cursor.u8()?;
     let what = match code & outcome::MASK {
@@ -316,12 +324,12 @@ fn decode_polled(cursor: &mut Cursor, context: &mut Context) -> Result<Event, Ma
     let mut offset = context.polled.get(&log).copied().unwrap_or(0);
     for _ in 0..count {
         let number = cursor.u64()?;
-        let mut zigzag = number >> 2;
-        if zigzag == (1 << 61) - 1 {
+        let mut zigzag = number >> seen::BITS;
+        if zigzag == seen::LARGE_DELTA {
             zigzag = cursor.u64()?;
         }
         offset = offset.wrapping_add(((zigzag >> 1) as i64) ^ -((zigzag & 1) as i64));
-        let what = match number & 3 {
+        let what = match number & seen::MASK {
             seen::RECORD => Seen::Record(decode_polled_id(cursor, context)?),
             seen::CORRUPTED => Seen::Corrupted(decode_polled_id(cursor, context)?),
             seen::MISPLACED => {
@@ -352,6 +360,6 @@ fn decode_polled_id(cursor: &mut Cursor, context: &mut Context) -> Result<Record
     let session = u32::try_from(session).map_err(|_| Malformed("a session is out of range"))?;
     context.polled_session = session;
     let before = context.polled_sequence.entry(session).or_insert(0);
-    *before = apply(*before, cursor.i64()?);
+    *before = add_delta(*before, cursor.i64()?);
     Ok(record_id(session, *before))
 }

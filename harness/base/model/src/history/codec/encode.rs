@@ -1,4 +1,5 @@
-//! The encoder.
+//! Encodes events as the blocks of a binary history. Frequent events have a compact form, and all
+//! others are JSON.
 
 use super::super::varint::{put_bytes, put_i64, put_u64};
 use super::super::{Event, LogRef, Outcome, ReaderEvent, RecordId, Seen, Session, Time};
@@ -9,6 +10,7 @@ use super::{
 /// Encodes events. Each call appends finished bytes to `out`; the caller writes them to the file in
 /// order.
 pub struct Encoder {
+    /// The encoded events of the current block, and their number.
     payload: Vec<u8>,
     events: u32,
     context: Context,
@@ -37,22 +39,22 @@ impl Encoder {
     pub fn append(&mut self, time: &Time, event: &Event, out: &mut Vec<u8>) {
         match event {
             Event::Send { id, log, intended_mono_ns } => {
-                self.begin(tag::SEND, time);
-                self.send(*id, *log, time.mono_ns, *intended_mono_ns);
+                self.put_tag_and_time(tag::SEND, time);
+                self.put_send(*id, *log, time.mono_ns, *intended_mono_ns);
             }
             Event::Sent { id, outcome, error } => {
-                self.begin(tag::SENT, time);
-                self.sent(*id, *outcome, error.as_deref());
+                self.put_tag_and_time(tag::SENT, time);
+                self.put_sent(*id, *outcome, error.as_deref());
             }
             Event::Polled { reader, pass, log, records } => {
-                self.begin(tag::POLLED, time);
-                self.polled(*reader, *pass, *log, records);
+                self.put_tag_and_time(tag::POLLED, time);
+                self.put_polled(*reader, *pass, *log, records);
             }
             Event::Reader { reader, pass, what: ReaderEvent::EndOfLog { log, offset } } => {
-                self.begin(tag::END_OF_LOG, time);
-                self.end_of_log(*reader, *pass, *log, *offset);
+                self.put_tag_and_time(tag::END_OF_LOG, time);
+                self.put_end_of_log(*reader, *pass, *log, *offset);
             }
-            rare => self.rare(time, rare),
+            rare => self.put_json(time, rare),
         }
         self.events += 1;
         if self.payload.len() >= BLOCK_BYTES_TARGET {
@@ -60,8 +62,8 @@ impl Encoder {
         }
     }
 
-    fn rare(&mut self, time: &Time, event: &Event) {
-        self.begin(tag::JSON, time);
+    fn put_json(&mut self, time: &Time, event: &Event) {
+        self.put_tag_and_time(tag::JSON, time);
         let text = serde_json::to_vec(event)
             .expect("an event has only text keys, and writing to memory does not fail");
         put_bytes(&mut self.payload, &text);
@@ -100,7 +102,7 @@ impl Encoder {
         self.context = Context::default();
     }
 
-    fn begin(&mut self, tag: u8, time: &Time) {
+    fn put_tag_and_time(&mut self, tag: u8, time: &Time) {
         let predicted = self.context.predicted_wall_ms(time.mono_ns);
         let as_predicted = predicted == time.wall_ms;
         self.payload.push(tag | if as_predicted { tag::WALL_AS_PREDICTED } else { 0 });
@@ -116,7 +118,7 @@ impl Encoder {
         put_u64(&mut self.payload, u64::from(log.partition));
     }
 
-    fn send(&mut self, id: RecordId, log: LogRef, mono_ns: u64, intended_mono_ns: u64) {
+    fn put_send(&mut self, id: RecordId, log: LogRef, mono_ns: u64, intended_mono_ns: u64) {
         put_u64(&mut self.payload, u64::from(id.session.0));
         let producer = self.context.producer(id.session);
         let sequence = delta(id.sequence, producer.sent);
@@ -126,7 +128,7 @@ impl Encoder {
         put_i64(&mut self.payload, delta(mono_ns, intended_mono_ns));
     }
 
-    fn sent(&mut self, id: RecordId, what: Outcome, error: Option<&str>) {
+    fn put_sent(&mut self, id: RecordId, what: Outcome, error: Option<&str>) {
         put_u64(&mut self.payload, u64::from(id.session.0));
         let producer = self.context.producer(id.session);
         let sequence = delta(id.sequence, producer.completed);
@@ -152,7 +154,7 @@ impl Encoder {
         }
     }
 
-    fn polled(&mut self, reader: Session, pass: u32, log: LogRef, records: &[(i64, Seen)]) {
+    fn put_polled(&mut self, reader: Session, pass: u32, log: LogRef, records: &[(i64, Seen)]) {
         put_u64(&mut self.payload, u64::from(reader.0));
         put_u64(&mut self.payload, u64::from(pass));
         self.put_log(log);
@@ -165,13 +167,11 @@ impl Encoder {
                 Seen::Misplaced { id, .. } => (seen::MISPLACED, Some(*id)),
                 Seen::Foreign => (seen::FOREIGN, None),
             };
-            // The code takes two bits, so a delta of more than 62 bits is written separately.
             let step = offset.wrapping_sub(before);
             let zigzag = ((step << 1) ^ (step >> 63)) as u64;
-            let far = zigzag >= (1 << 61) - 1;
-            let short = if far { (1 << 61) - 1 } else { zigzag };
-            put_u64(&mut self.payload, (short << 2) | code);
-            if far {
+            // The delta shares one number with the code, so a large one is written separately.
+            put_u64(&mut self.payload, (zigzag.min(seen::LARGE_DELTA) << seen::BITS) | code);
+            if zigzag >= seen::LARGE_DELTA {
                 put_u64(&mut self.payload, zigzag);
             }
             if let Some(id) = id {
@@ -183,9 +183,9 @@ impl Encoder {
         }
     }
 
-    /// Has a compact form because a reader without lag reaches the end of the log with every other
-    /// poll.
-    fn end_of_log(&mut self, reader: Session, pass: u32, log: LogRef, offset: i64) {
+    /// This event has a compact form because a reader without lag reaches the end of the log with
+    /// every other poll.
+    fn put_end_of_log(&mut self, reader: Session, pass: u32, log: LogRef, offset: i64) {
         put_u64(&mut self.payload, u64::from(reader.0));
         put_u64(&mut self.payload, u64::from(pass));
         self.put_log(log);

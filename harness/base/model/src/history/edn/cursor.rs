@@ -13,8 +13,10 @@ pub(super) enum Stop {
     Mismatch,
 }
 
+/// The result of moving the cursor over a part of the input.
 pub(super) type Walk<T> = Result<T, Stop>;
 
+/// The input, and the index of its next byte.
 pub(super) struct Cursor<'a> {
     pub(super) bytes: &'a [u8],
     pub(super) at: usize,
@@ -56,6 +58,7 @@ impl<'a> Cursor<'a> {
         Cursor { bytes, at }
     }
 
+    /// Fails with a syntax error at the current position.
     pub(super) fn wrong<T>(&self, expected: &'static str) -> Walk<T> {
         Err(Stop::Wrong { at: self.at, expected })
     }
@@ -67,13 +70,13 @@ impl<'a> Cursor<'a> {
 
     /// Skips whitespace, comments and discarded forms. Returns the first byte of the next form.
     #[inline]
-    pub(super) fn blank(&mut self) -> Walk<u8> {
+    pub(super) fn skip_blank(&mut self) -> Walk<u8> {
         loop {
             let byte = self.peek()?;
             if CLASSES[byte as usize] & BLANK != 0 {
                 self.at += 1;
             } else if byte == b';' || byte == b'#' {
-                if !self.rare_blank(byte)? {
+                if !self.skip_comment_or_discard(byte)? {
                     return Ok(byte);
                 }
             } else {
@@ -85,27 +88,27 @@ impl<'a> Cursor<'a> {
     /// Skips a comment, or `#_` and the form after it. `false`: there is neither. If it is
     /// incomplete, the position does not change.
     #[cold]
-    fn rare_blank(&mut self, byte: u8) -> Walk<bool> {
+    fn skip_comment_or_discard(&mut self, byte: u8) -> Walk<bool> {
         let start = self.at;
         if byte == b';' {
-            self.comment()?;
+            self.skip_comment()?;
             return Ok(true);
         }
         if !self.at_discard()? {
             return Ok(false);
         }
-        let discarded = self.discard();
+        let discarded = self.skip_discarded();
         if discarded.is_err() {
             self.at = start;
         }
         discarded.map(|()| true)
     }
 
-    fn discard(&mut self) -> Walk<()> {
+    fn skip_discarded(&mut self) -> Walk<()> {
         // `#_ #_ a b` discards both.
         let mut discards = 0u64;
         loop {
-            self.space()?;
+            self.skip_space()?;
             if self.at_discard()? {
                 discards += 1;
                 self.at += 2;
@@ -119,26 +122,27 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    fn comment(&mut self) -> Walk<()> {
+    fn skip_comment(&mut self) -> Walk<()> {
         let end = self.bytes[self.at..].iter().position(|byte| *byte == b'\n');
         self.at += end.ok_or(Stop::Incomplete)? + 1;
         Ok(())
     }
 
-    /// Skips whitespace and comments only.
-    fn space(&mut self) -> Walk<u8> {
+    /// Skips whitespace and comments, but not discarded forms. Returns the next byte.
+    fn skip_space(&mut self) -> Walk<u8> {
         loop {
             let byte = self.peek()?;
             if CLASSES[byte as usize] & BLANK != 0 {
                 self.at += 1;
             } else if byte == b';' {
-                self.comment()?;
+                self.skip_comment()?;
             } else {
                 return Ok(byte);
             }
         }
     }
 
+    /// Whether `#_` follows, which discards the next form.
     fn at_discard(&self) -> Walk<bool> {
         if self.peek()? != b'#' {
             return Ok(false);
@@ -157,7 +161,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Skips a string, from its opening quote.
-    fn string(&mut self) -> Walk<()> {
+    fn skip_string(&mut self) -> Walk<()> {
         let mut at = self.at + 1;
         loop {
             match *self.bytes.get(at).ok_or(Stop::Incomplete)? {
@@ -171,7 +175,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Skips a character, from its backslash: `\a`, `\newline`, `\u0041`, `\(`.
-    fn character(&mut self) -> Walk<()> {
+    fn skip_character(&mut self) -> Walk<()> {
         self.at += 1;
         // The character itself may be a delimiter.
         self.peek()?;
@@ -180,7 +184,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Skips `#` and a tag. `true`: the form that it belongs to follows.
-    fn dispatch(&mut self) -> Walk<bool> {
+    fn skip_dispatch(&mut self) -> Walk<bool> {
         match *self.bytes.get(self.at + 1).ok_or(Stop::Incomplete)? {
             b'{' => {
                 self.at += 1;
@@ -204,15 +208,15 @@ impl<'a> Cursor<'a> {
     /// Reads one whole form and returns its text, including discarded forms within it.
     pub(super) fn form(&mut self) -> Walk<&'a [u8]> {
         let start = self.at;
-        let mut open = [0u8; DEPTH_MAX];
+        let mut closers = [0u8; DEPTH_MAX];
         let mut depth = 0;
         loop {
-            match self.space()? {
+            match self.skip_space()? {
                 byte @ (b'{' | b'[' | b'(') => {
                     if depth == DEPTH_MAX {
                         return self.wrong("a less deeply nested collection");
                     }
-                    open[depth] = closer_of(byte);
+                    closers[depth] = closer_of(byte);
                     depth += 1;
                     self.at += 1;
                     continue;
@@ -221,8 +225,8 @@ impl<'a> Cursor<'a> {
                     if depth == 0 {
                         return self.wrong("a value");
                     }
-                    if open[depth - 1] != byte {
-                        return self.wrong(match open[depth - 1] {
+                    if closers[depth - 1] != byte {
+                        return self.wrong(match closers[depth - 1] {
                             b'}' => "`}`",
                             b']' => "`]`",
                             _ => "`)`",
@@ -231,14 +235,14 @@ impl<'a> Cursor<'a> {
                     depth -= 1;
                     self.at += 1;
                 }
-                b'"' => self.string()?,
-                b'\\' => self.character()?,
+                b'"' => self.skip_string()?,
+                b'\\' => self.skip_character()?,
                 b'#' if depth > 0 && self.at_discard()? => {
                     self.at += 2;
                     continue;
                 }
                 b'#' => {
-                    if self.dispatch()? {
+                    if self.skip_dispatch()? {
                         continue;
                     }
                 }
@@ -264,17 +268,18 @@ impl<'a> Cursor<'a> {
             self.at = end;
             return Ok(number);
         }
-        self.any_number()
+        self.general_number()
     }
 
-    fn any_number(&mut self) -> Walk<i64> {
+    /// Reads an integer digit by digit, in the forms that the fast path does not accept.
+    fn general_number(&mut self) -> Walk<i64> {
         let start = self.at;
         let mut at = start;
         let sign = self.peek()?;
         if sign == b'-' || sign == b'+' {
             at += 1;
         }
-        let digits = at;
+        let first_digit = at;
         let mut number: i64 = 0;
         let byte = loop {
             let byte = *self.bytes.get(at).ok_or(Stop::Incomplete)?;
@@ -287,7 +292,7 @@ impl<'a> Cursor<'a> {
             number = next.ok_or(Stop::Mismatch)?;
             at += 1;
         };
-        if at == digits {
+        if at == first_digit {
             return Err(Stop::Mismatch);
         }
         let mut end = byte;

@@ -7,6 +7,7 @@
 
 use crate::operation::{Atom, Polled};
 
+/// The character `0` in each of eight bytes.
 const ZEROS: u64 = 0x3030_3030_3030_3030;
 const LOW_BITS: u64 = 0x7f7f_7f7f_7f7f_7f7f;
 const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
@@ -36,8 +37,9 @@ pub(super) fn number(bytes: &[u8], at: usize) -> Option<(i64, usize)> {
     if let Some((number, end)) = digits(bytes, at) {
         return Some((i64::from(number), end));
     }
-    let (word, 8) = leading(bytes, at)? else { return None };
-    let high = i64::from(value(word));
+    // The number has eight digits or more: `high` is the value of the first eight.
+    let (word, 8) = load_digits(bytes, at)? else { return None };
+    let high = i64::from(combine_digits(word));
     if !bytes.get(at + 8)?.is_ascii_digit() {
         return Some((high, at + 8));
     }
@@ -49,25 +51,26 @@ pub(super) fn number(bytes: &[u8], at: usize) -> Option<(i64, usize)> {
 /// exists and is not a digit.
 #[inline]
 pub(super) fn digits(bytes: &[u8], at: usize) -> Option<(u32, usize)> {
-    let (word, digits @ 1..8) = leading(bytes, at)? else { return None };
-    Some((value(word << (64 - 8 * digits)), at + digits as usize))
+    let (word, count @ 1..8) = load_digits(bytes, at)? else { return None };
+    // The shift drops the bytes after the number, and pads it with leading zeros.
+    Some((combine_digits(word << (64 - 8 * count)), at + count as usize))
 }
 
 /// Loads eight bytes, converts digits to their values, and counts the leading digits.
 #[inline]
-fn leading(bytes: &[u8], at: usize) -> Option<(u64, u32)> {
+fn load_digits(bytes: &[u8], at: usize) -> Option<(u64, u32)> {
     let eight = bytes.get(at..at.checked_add(8)?)?;
     let word = u64::from_le_bytes(eight.try_into().ok()?);
     // Digits become 0 to 9, and every other byte becomes ten or more.
     let word = word ^ ZEROS;
-    let others = ((word & LOW_BITS).wrapping_add(BEYOND_NINE) | word) & HIGH_BITS;
-    Some((word, others.trailing_zeros() / 8))
+    let non_digits = ((word & LOW_BITS).wrapping_add(BEYOND_NINE) | word) & HIGH_BITS;
+    Some((word, non_digits.trailing_zeros() / 8))
 }
 
 /// The value of eight digits, the most significant one in the lowest byte: neighbours are combined
 /// in three steps.
 #[inline]
-fn value(digits: u64) -> u32 {
+fn combine_digits(digits: u64) -> u32 {
     let twos = digits.wrapping_mul(10).wrapping_add(digits >> 8) & 0x00ff_00ff_00ff_00ff;
     let fours = twos.wrapping_mul(100).wrapping_add(twos >> 16) & 0x0000_ffff_0000_ffff;
     fours.wrapping_mul(10_000).wrapping_add(fours >> 32) as u32

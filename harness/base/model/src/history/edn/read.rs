@@ -15,9 +15,11 @@ pub(super) fn operation(
 ) -> Walk<()> {
     let mut parser = OperationParser { cursor, names, operation, value: None };
     parser.map()?;
-    parser.settle_shape()
+    parser.correct_value()
 }
 
+/// A method that is named after a part of an operation parses that part at the cursor. After
+/// `Stop::Mismatch`, its caller moves the cursor back and tries another type, or keeps the text.
 struct OperationParser<'a, 'b> {
     cursor: &'a mut Cursor<'b>,
     names: &'a mut Names,
@@ -55,7 +57,8 @@ fn keyword(form: &[u8]) -> &[u8] {
     }
 }
 
-fn text(bytes: &[u8], at: usize) -> Walk<&str> {
+/// The bytes as text. `at` is their position in the input, for the error.
+fn utf8(bytes: &[u8], at: usize) -> Walk<&str> {
     std::str::from_utf8(bytes)
         .map_err(|error| Stop::Wrong { at: at + error.valid_up_to(), expected: "text in UTF-8" })
 }
@@ -64,24 +67,27 @@ impl OperationParser<'_, '_> {
     fn map(&mut self) -> Walk<()> {
         self.cursor.at += 1;
         loop {
-            match self.cursor.blank()? {
+            match self.cursor.skip_blank()? {
                 b'}' => break,
                 b':' => {
                     let start = self.cursor.at;
                     let key = self.cursor.token()?;
-                    self.cursor.blank()?;
+                    self.cursor.skip_blank()?;
                     self.entry(key, start)?;
                 }
                 _ => {
                     let start = self.cursor.at;
                     let form = self.cursor.form()?;
-                    let known = KEYS.iter().find(|key| key.as_bytes()[1..] == *keyword(form));
-                    if let Some(key) = known.filter(|_| form.starts_with(b"\"")) {
-                        self.cursor.blank()?;
+                    // A history that was converted from JSON has `"type"` in place of `:type`.
+                    let known = KEYS.iter().find(|key| keyword(key.as_bytes()) == keyword(form));
+                    if form.starts_with(b"\"")
+                        && let Some(key) = known
+                    {
+                        self.cursor.skip_blank()?;
                         self.entry(key.as_bytes(), start)?;
                         continue;
                     }
-                    let key = text(form, start)?.to_owned();
+                    let key = utf8(form, start)?.to_owned();
                     let value = self.form_text()?;
                     self.operation.rest.push((key, value));
                 }
@@ -91,7 +97,8 @@ impl OperationParser<'_, '_> {
         Ok(())
     }
 
-    /// Parses the value of `key`, which starts at `key_start`.
+    /// Parses the value of `key`. If the key is unknown, or the value has an unexpected type, both
+    /// are kept as text in `rest`. `key_start` is the position of the key.
     fn entry(&mut self, key: &[u8], key_start: usize) -> Walk<()> {
         let start = self.cursor.at;
         let read = match key {
@@ -111,17 +118,17 @@ impl OperationParser<'_, '_> {
             return read;
         }
         self.cursor.at = start;
-        let key = text(key, key_start)?.to_owned();
+        let key = utf8(key, key_start)?.to_owned();
         let value = self.form_text()?;
         self.operation.rest.push((key, value));
         Ok(())
     }
 
     fn form_text(&mut self) -> Walk<String> {
-        self.cursor.blank()?;
+        self.cursor.skip_blank()?;
         let start = self.cursor.at;
         let form = self.cursor.form()?;
-        Ok(text(form, start)?.to_owned())
+        Ok(utf8(form, start)?.to_owned())
     }
 
     fn index(&mut self) -> Walk<()> {
@@ -130,7 +137,7 @@ impl OperationParser<'_, '_> {
         Ok(())
     }
 
-    /// `nil` is the same as an absent key.
+    /// Parses `:process`. `nil` is the same as no process.
     fn process(&mut self) -> Walk<()> {
         let process = self.key()?;
         let is_nil = self.names.text(process) == Some("nil");
@@ -170,7 +177,7 @@ impl OperationParser<'_, '_> {
             b"subscribe" => Function::Subscribe,
             b"crash" => Function::Crash,
             b"debug-topic-partitions" => Function::DebugTopicPartitions,
-            _ => Function::Other(self.name(form, start)?),
+            _ => Function::Other(self.intern(form, start)?),
         });
         Ok(())
     }
@@ -184,9 +191,10 @@ impl OperationParser<'_, '_> {
         Ok(())
     }
 
-    fn name(&mut self, form: &[u8], at: usize) -> Walk<Atom> {
+    /// The atom for a form that is kept as text. `at` is the position for errors.
+    fn intern(&mut self, form: &[u8], at: usize) -> Walk<Atom> {
         let too_many = Stop::Wrong { at, expected: "fewer distinct names" };
-        self.names.atom(text(form, at)?).ok_or(too_many)
+        self.names.atom(utf8(form, at)?).ok_or(too_many)
     }
 
     #[inline]
@@ -194,12 +202,12 @@ impl OperationParser<'_, '_> {
         match self.cursor.number() {
             Ok(number) => match Atom::number(number) {
                 Some(atom) => Ok(atom),
-                None => self.name(number.to_string().as_bytes(), self.cursor.at),
+                None => self.intern(number.to_string().as_bytes(), self.cursor.at),
             },
             Err(Stop::Mismatch) => {
                 let start = self.cursor.at;
                 let form = self.cursor.form()?;
-                self.name(form, start)
+                self.intern(form, start)
             }
             Err(stop) => Err(stop),
         }
@@ -219,7 +227,7 @@ impl OperationParser<'_, '_> {
         {
             return Ok(number);
         }
-        self.name(form, start)
+        self.intern(form, start)
     }
 
     /// Enters a vector or a list. Returns its closing bracket.
@@ -233,10 +241,10 @@ impl OperationParser<'_, '_> {
         Ok(closer_of(byte))
     }
 
-    /// Leaves a collection if this is its end.
+    /// Leaves a collection if this is its end, and returns whether it was.
     #[inline]
-    fn is_closed(&mut self, closer: u8) -> Walk<bool> {
-        let closed = self.cursor.blank()? == closer;
+    fn try_close(&mut self, closer: u8) -> Walk<bool> {
+        let closed = self.cursor.skip_blank()? == closer;
         self.cursor.at += usize::from(closed);
         Ok(closed)
     }
@@ -274,35 +282,35 @@ impl OperationParser<'_, '_> {
 
     /// Parses `:value` again if its type was guessed wrongly, because it came before `:f`, or
     /// because there are two `:f`.
-    fn settle_shape(&mut self) -> Walk<()> {
+    fn correct_value(&mut self) -> Walk<()> {
         let Some(ParsedValue { start, end, parsed_with }) = self.value else { return Ok(()) };
-        let now = self.operation.function;
-        let fits = match now {
+        let function = self.operation.function;
+        let fits = match function {
             Some(Function::Send | Function::Poll | Function::Txn) => {
                 self.operation.shape == Shape::MicroOperations
             }
             Some(Function::Assign | Function::Subscribe) => self.operation.shape == Shape::Keys,
             _ => matches!(self.operation.shape, Shape::Verbatim(_)),
         };
-        if fits || (now.is_some() && now == parsed_with) {
+        if fits || (function.is_some() && function == parsed_with) {
             return Ok(());
         }
-        let past = self.cursor.at;
+        let after_map = self.cursor.at;
         self.cursor.at = start;
         if self.operation.function.is_some() {
             self.value()?;
         } else {
-            let verbatim = text(&self.cursor.bytes[start..end], start)?.to_owned();
+            let verbatim = utf8(&self.cursor.bytes[start..end], start)?.to_owned();
             self.operation.clear_value();
             self.operation.shape = Shape::Verbatim(verbatim);
         }
-        self.cursor.at = past;
+        self.cursor.at = after_map;
         Ok(())
     }
 
     fn keys(&mut self) -> Walk<()> {
         let closer = self.open()?;
-        while !self.is_closed(closer)? {
+        while !self.try_close(closer)? {
             let key = self.key()?;
             self.operation.keys.push(key);
         }
@@ -312,7 +320,7 @@ impl OperationParser<'_, '_> {
 
     fn micro_operations(&mut self) -> Walk<()> {
         let closer = self.open()?;
-        while !self.is_closed(closer)? {
+        while !self.try_close(closer)? {
             let start = self.cursor.at;
             let (batches, polled) = (self.operation.batches.len(), self.operation.polled.len());
             match self.micro_operation() {
@@ -337,31 +345,31 @@ impl OperationParser<'_, '_> {
 
     fn micro_operation(&mut self) -> Walk<MicroOperation> {
         let closer = self.open()?;
-        let word = match self.cursor.blank()? {
+        let word = match self.cursor.skip_blank()? {
             b':' => self.cursor.token()?,
             b'"' => self.cursor.form()?,
             _ => return Err(Stop::Mismatch),
         };
         match keyword(word) {
             b"send" => {
-                self.cursor.blank()?;
+                self.cursor.skip_blank()?;
                 let key = self.key()?;
-                self.cursor.blank()?;
-                let (offset, value) = self.sent()?;
-                self.end(closer)?;
+                self.cursor.skip_blank()?;
+                let (offset, value) = self.sent_value()?;
+                self.require_close(closer)?;
                 Ok(MicroOperation::Send { key, value, offset })
             }
             b"poll" => {
-                if self.is_closed(closer)? {
+                if self.try_close(closer)? {
                     return Ok(MicroOperation::PollPending);
                 }
                 if self.cursor.peek()? == b'n' && self.cursor.token()? == b"nil" {
-                    self.end(closer)?;
+                    self.require_close(closer)?;
                     return Ok(MicroOperation::PollPending);
                 }
                 let first = self.operation.batches.len() as u32;
                 self.polled_batches()?;
-                self.end(closer)?;
+                self.require_close(closer)?;
                 let count = self.operation.batches.len() as u32 - first;
                 Ok(MicroOperation::Poll { first, count })
             }
@@ -369,12 +377,12 @@ impl OperationParser<'_, '_> {
         }
     }
 
-    fn end(&mut self, closer: u8) -> Walk<()> {
-        if self.is_closed(closer)? { Ok(()) } else { Err(Stop::Mismatch) }
+    fn require_close(&mut self, closer: u8) -> Walk<()> {
+        if self.try_close(closer)? { Ok(()) } else { Err(Stop::Mismatch) }
     }
 
     /// A value, or a pair of offset and value.
-    fn sent(&mut self) -> Walk<(SendOffset, Atom)> {
+    fn sent_value(&mut self) -> Walk<(SendOffset, Atom)> {
         if self.cursor.peek()? != b'[' {
             return Ok((SendOffset::Absent, self.atom()?));
         }
@@ -394,18 +402,18 @@ impl OperationParser<'_, '_> {
     #[inline]
     fn pair(&mut self) -> Walk<(Option<i64>, Atom)> {
         let closer = self.open()?;
-        let offset = match self.cursor.blank()? {
+        let offset = match self.cursor.skip_blank()? {
             b'n' => match self.cursor.token()? {
                 b"nil" => None,
                 _ => return Err(Stop::Mismatch),
             },
             _ => Some(self.cursor.number()?),
         };
-        if self.cursor.blank()? == closer {
+        if self.cursor.skip_blank()? == closer {
             return Err(Stop::Mismatch);
         }
         let value = self.atom()?;
-        self.end(closer)?;
+        self.require_close(closer)?;
         Ok((offset, value))
     }
 
@@ -415,16 +423,16 @@ impl OperationParser<'_, '_> {
             return Err(Stop::Mismatch);
         }
         self.cursor.at += 1;
-        while !self.is_closed(b'}')? {
+        while !self.try_close(b'}')? {
             let key = self.key()?;
             if !is_delimiter(self.cursor.peek()?) {
                 return self.cursor.wrong("whitespace after a key");
             }
-            self.cursor.blank()?;
+            self.cursor.skip_blank()?;
             let closer = self.open()?;
             let first = self.operation.polled.len() as u32;
             self.fast_pairs();
-            while !self.is_closed(closer)? {
+            while !self.try_close(closer)? {
                 let (offset, value) = self.pair()?;
                 self.operation.polled.push(Polled { offset, value });
             }
@@ -446,7 +454,7 @@ impl OperationParser<'_, '_> {
     fn rebalance_log(&mut self) -> Walk<()> {
         let closer = self.open()?;
         let mut log = Vec::new();
-        while !self.is_closed(closer)? {
+        while !self.try_close(closer)? {
             log.push(self.rebalance()?);
         }
         self.operation.rebalance_log = Some(log);
@@ -459,14 +467,14 @@ impl OperationParser<'_, '_> {
         }
         self.cursor.at += 1;
         let mut rebalance = Rebalance { kind: None, keys: Vec::new(), rest: Vec::new() };
-        while !self.is_closed(b'}')? {
+        while !self.try_close(b'}')? {
             let key = self.form_text()?;
-            self.cursor.blank()?;
+            self.cursor.skip_blank()?;
             match key.as_str() {
                 ":type" | "\"type\"" => rebalance.kind = Some(self.form_text()?),
                 ":keys" | "\"keys\"" => {
                     let closer = self.open()?;
-                    while !self.is_closed(closer)? {
+                    while !self.try_close(closer)? {
                         rebalance.keys.push(self.key()?);
                     }
                 }

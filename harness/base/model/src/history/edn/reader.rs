@@ -8,6 +8,7 @@ use crate::operation::{Names, Operation};
 /// The longest comment or discarded form between operations. An incomplete one is scanned again
 /// with each piece.
 const BLANK_BYTES_MAX: usize = 1024 * 1024;
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Where a history ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,13 +32,14 @@ pub struct Reader {
     consumed: usize,
     /// Where the last operation began in `buffer`.
     begun: usize,
-    /// The line feeds before an offset of `buffer`, so that [`Reader::line`] counts each one once.
-    counted: (usize, u64),
-    /// Position of `buffer[0]` in the file: its offset, the lines before it, and the bytes before
-    /// it on its line.
-    byte: u64,
+    /// The first `counted_bytes` of `buffer` have `counted_lines` line feeds. [`Reader::line`]
+    /// continues from there, so that it counts each one once.
+    counted_bytes: usize,
+    counted_lines: u64,
+    /// What precedes `buffer[0]` in the file: all bytes, the lines, and the bytes on its own line.
+    bytes_before: u64,
     lines_before: u64,
-    column: u64,
+    columns_before: u64,
     /// The closing brackets of the collections around the operations.
     around: Vec<u8>,
     /// The scan for the end of an operation that was incomplete when it was first parsed.
@@ -68,17 +70,16 @@ impl Reader {
         }
         if self.consumed > 0 {
             let consumed = &self.buffer[..self.consumed];
-            let (counted, lines) = self.counted;
-            let lines = lines + lines_of(&consumed[counted..]);
-            self.column = match consumed.iter().rposition(|byte| *byte == b'\n') {
+            let lines = self.counted_lines + lines_of(&consumed[self.counted_bytes..]);
+            self.columns_before = match consumed.iter().rposition(|byte| *byte == b'\n') {
                 Some(at) => (self.consumed - at - 1) as u64,
-                None => self.column + self.consumed as u64,
+                None => self.columns_before + self.consumed as u64,
             };
             self.lines_before += lines;
-            self.byte += self.consumed as u64;
+            self.bytes_before += self.consumed as u64;
             self.buffer.drain(..self.consumed);
             self.consumed = 0;
-            (self.begun, self.counted) = (0, (0, 0));
+            (self.begun, self.counted_bytes, self.counted_lines) = (0, 0, 0);
         }
         self.buffer.extend_from_slice(bytes);
     }
@@ -100,9 +101,9 @@ impl Reader {
 
     /// The line at which the last operation begins. Call it right after `next`.
     pub fn line(&mut self) -> u64 {
-        let (counted, lines) = self.counted;
-        self.counted = (self.begun, lines + lines_of(&self.buffer[counted..self.begun]));
-        self.lines_before + self.counted.1 + 1
+        self.counted_lines += lines_of(&self.buffer[self.counted_bytes..self.begun]);
+        self.counted_bytes = self.begun;
+        self.lines_before + self.counted_lines + 1
     }
 
     /// Whether only whitespace follows the last operation that was returned.
@@ -119,16 +120,17 @@ impl Reader {
         if let Some(error) = &self.failed {
             return Err(error.clone());
         }
-        let mut begun = Operation::default();
+        let mut incomplete = Operation::default();
         // An incomplete operation may already contain an error.
         let consumed = self.consumed;
-        match self.advance(&mut begun, true) {
+        match self.advance(&mut incomplete, true) {
             Err(Stop::Wrong { at, expected }) => return Err(self.fail(at, expected)),
             // The caller did not read all operations.
             Ok(()) => self.consumed = consumed,
             Err(_) => {}
         }
         let left = &self.buffer[self.consumed..];
+        // A comment without a line feed may end a complete file.
         let because = match (left.first(), self.around.last()) {
             (None | Some(b';'), None) => return Ok(FileEnd::Complete),
             (None | Some(b';'), Some(closer)) => {
@@ -137,13 +139,13 @@ impl Reader {
             (Some(_), _) => format!("its last operation is incomplete ({} bytes)", left.len()),
         };
         let (line, _) = self.line_and_column(self.consumed);
-        Ok(FileEnd::Truncated { byte: self.byte + self.consumed as u64, line, because })
+        Ok(FileEnd::Truncated { byte: self.bytes_before + self.consumed as u64, line, because })
     }
 
-    /// Skips everything before the next operation, and reads it.
-    fn advance(&mut self, operation: &mut Operation, last: bool) -> Result<(), Stop> {
+    /// Skips everything before the next operation, and reads it. `is_at_end`: no bytes will follow.
+    fn advance(&mut self, operation: &mut Operation, is_at_end: bool) -> Result<(), Stop> {
         let buffer = std::mem::take(&mut self.buffer);
-        let result = self.advance_in(&buffer, operation, last);
+        let result = self.advance_in(&buffer, operation, is_at_end);
         self.buffer = buffer;
         result
     }
@@ -152,15 +154,16 @@ impl Reader {
         &mut self,
         buffer: &[u8],
         operation: &mut Operation,
-        last: bool,
+        is_at_end: bool,
     ) -> Result<(), Stop> {
         let mut cursor = Cursor::new(buffer, self.consumed);
-        if self.byte == 0 && self.consumed == 0 && buffer.starts_with(b"\xef\xbb\xbf") {
-            cursor.at = 3;
+        if self.bytes_before == 0 && self.consumed == 0 && buffer.starts_with(BYTE_ORDER_MARK) {
+            cursor.at = BYTE_ORDER_MARK.len();
         }
+        // An incomplete operation is parsed again only when the scan has found its end.
         if let Some(scan) = &mut self.scan {
             let begun = &buffer[self.consumed..];
-            if !scan.is_complete(begun) && !last {
+            if !scan.is_complete(begun) && !is_at_end {
                 if begun.len() > OPERATION_BYTES_MAX {
                     return cursor
                         .wrong("the end of this operation, which exceeds the maximum size");
@@ -168,13 +171,36 @@ impl Reader {
                 return Err(Stop::Incomplete);
             }
         }
+        self.skip_to_operation(&mut cursor)?;
+        operation.clear();
+        self.begun = cursor.at;
+        match read_map::operation(&mut cursor, &mut self.names, operation) {
+            Ok(()) => {
+                self.scan = None;
+                self.consumed = cursor.at;
+                Ok(())
+            }
+            Err(Stop::Incomplete) => {
+                // Its brackets are balanced, but the parser needs more bytes.
+                if self.scan.take().is_some() && !is_at_end {
+                    return cursor.wrong("the end of this operation");
+                }
+                self.scan = Some(Scan::new());
+                Err(Stop::Incomplete)
+            }
+            Err(stop) => Err(stop),
+        }
+    }
+
+    /// Consumes blanks, tags and the brackets around operations, up to the `{` of the next one.
+    fn skip_to_operation(&mut self, cursor: &mut Cursor) -> Result<(), Stop> {
         loop {
-            let byte = match cursor.blank() {
+            let byte = match cursor.skip_blank() {
                 Ok(byte) => byte,
                 Err(stop) => {
                     // Whitespace is not scanned again with the next piece.
-                    self.consumed = cursor.at.min(buffer.len());
-                    if buffer.len() - self.consumed > BLANK_BYTES_MAX {
+                    self.consumed = cursor.at.min(cursor.bytes.len());
+                    if cursor.bytes.len() - self.consumed > BLANK_BYTES_MAX {
                         return cursor.wrong(
                             "the end of this comment or discarded form, which exceeds the maximum \
                              size",
@@ -185,7 +211,7 @@ impl Reader {
             };
             self.consumed = cursor.at;
             match byte {
-                b'{' => break,
+                b'{' => return Ok(()),
                 b'[' | b'(' => {
                     if self.around.len() == DEPTH_MAX {
                         return cursor.wrong("fewer nested collections around operations");
@@ -197,28 +223,10 @@ impl Reader {
                     self.around.pop();
                     cursor.at += 1;
                 }
-                b'#' => tag(&mut cursor)?,
+                b'#' => skip_tag(cursor)?,
                 _ => return cursor.wrong("an operation: a map like {:type :invoke, …}"),
             }
             self.consumed = cursor.at;
-        }
-        operation.clear();
-        self.begun = cursor.at;
-        match read_map::operation(&mut cursor, &mut self.names, operation) {
-            Ok(()) => {
-                self.scan = None;
-                self.consumed = cursor.at;
-                Ok(())
-            }
-            Err(Stop::Incomplete) => {
-                // Its brackets are balanced, but the parser needs more bytes.
-                if self.scan.take().is_some() && !last {
-                    return cursor.wrong("the end of this operation");
-                }
-                self.scan = Some(Scan::new());
-                Err(Stop::Incomplete)
-            }
-            Err(stop) => Err(stop),
         }
     }
 
@@ -228,11 +236,12 @@ impl Reader {
         let lines = lines_of(before);
         let column = match before.iter().rposition(|byte| *byte == b'\n') {
             Some(feed) => before.len() - feed,
-            None => self.column as usize + before.len() + 1,
+            None => self.columns_before as usize + before.len() + 1,
         };
         (self.lines_before + lines + 1, column as u64)
     }
 
+    /// Creates the error for a position in the buffer, and keeps it for all later calls.
     fn fail(&mut self, at: usize, expected: &str) -> EdnError {
         let (line, column) = self.line_and_column(at);
         let rest = &self.buffer[at.min(self.buffer.len())..];
@@ -240,7 +249,7 @@ impl Reader {
         let mut found: String =
             found.chars().take_while(|char| !char.is_control()).take(24).collect();
         found = if found.is_empty() { "the end of the input".into() } else { format!("`{found}`") };
-        let byte = self.byte + at as u64;
+        let byte = self.bytes_before + at as u64;
         let error = EdnError { line, column, byte, expected: expected.to_owned(), found };
         self.failed = Some(error.clone());
         error
@@ -257,12 +266,12 @@ fn lines_of(bytes: &[u8]) -> u64 {
 }
 
 /// Skips the tag of an operation.
-fn tag(cursor: &mut Cursor) -> Result<(), Stop> {
+fn skip_tag(cursor: &mut Cursor) -> Result<(), Stop> {
     let start = cursor.at;
     cursor.at += 1;
     // `#:name{…}` is a namespace map. Its namespace is dropped like any other tag.
     let named = !cursor.token()?.is_empty();
-    if !named || cursor.blank()? != b'{' {
+    if !named || cursor.skip_blank()? != b'{' {
         cursor.at = start;
         return cursor.wrong("an operation: a map like {:type :invoke, …}");
     }

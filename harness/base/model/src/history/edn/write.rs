@@ -20,6 +20,7 @@ pub fn write_line(line: &mut String, operation: &Operation, names: &Names) {
     writer.operation(operation);
 }
 
+/// Each method appends the part of an operation that it is named after to `line`.
 struct Writer<'a> {
     line: &'a mut String,
     names: &'a Names,
@@ -42,6 +43,7 @@ impl Writer<'_> {
         }
     }
 
+    /// Appends the key of a map's entry, after a comma unless it is the first.
     fn key(&mut self, key: &str) {
         if !self.line.ends_with('{') {
             self.line.push_str(", ");

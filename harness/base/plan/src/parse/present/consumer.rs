@@ -14,7 +14,7 @@ const STRATEGY: &str = "partition.assignment.strategy";
 const ASSIGNOR: &str = "group.remote.assignor";
 const GROUP_PROPERTIES: [&str; 6] =
     [SESSION, HEARTBEAT, POLL, STRATEGY, ASSIGNOR, "auto.commit.interval.ms"];
-/// Of both libraries.
+// The defaults of librdkafka and of the Java client, which are the same.
 const SESSION_DEFAULT_MS: u64 = 45_000;
 const HEARTBEAT_DEFAULT_MS: u64 = 3_000;
 const POLL_DEFAULT_MS: u64 = 300_000;
@@ -23,6 +23,7 @@ fn commits(consumer: &PresentConsumer) -> Commits {
     if consumer.auto_commit { Commits::Automatic } else { Commits::After }
 }
 
+/// The consumer's value for the key of a plan at this path.
 pub(super) fn value(consumer: &PresentConsumer, path: &str) -> Option<String> {
     match path {
         "workload.commits" => Some(commits(consumer).as_str().into()),
@@ -31,7 +32,7 @@ pub(super) fn value(consumer: &PresentConsumer, path: &str) -> Option<String> {
     }
 }
 
-/// Returns whether the keys that were there have the consumer's values.
+/// Gives the missing keys the consumer's values. Returns whether the given keys have them too.
 pub(super) fn fill(consumer: &PresentConsumer, name: WorkloadName, raw: &mut RawWorkload) -> bool {
     let mut is_unchanged = true;
     if name.consumers() == Consumers::Group {
@@ -45,11 +46,12 @@ pub(super) fn fill(consumer: &PresentConsumer, name: WorkloadName, raw: &mut Raw
     is_unchanged
 }
 
-/// Gives the plan's consumers the properties that they can have, and names the others.
+/// Gives the plan's consumers the application's properties that they can have, and adds the others
+/// to the plan's list of what is not checked.
 pub(super) fn configure(consumer: &PresentConsumer, plan: &mut Plan) {
     let name = plan.workload.name;
-    let is_other = matches!(name.consumers(), Consumers::ShareGroup | Consumers::Streams);
-    if is_other || plan.workload.consumers == 0 {
+    let is_other_kind = matches!(name.consumers(), Consumers::ShareGroup | Consumers::Streams);
+    if is_other_kind || plan.workload.consumers == 0 {
         let item = "the application's consumer: the plan has no such consumers; use the workload \
                     `groups`";
         plan.application.not_checked.push(item.into());
@@ -59,7 +61,7 @@ pub(super) fn configure(consumer: &PresentConsumer, plan: &mut Plan) {
     let mut items = vec![about_commits(plan)];
     match name.has_group() {
         true => items.extend(fit_to_group(&mut properties, plan)),
-        false => properties.retain(|name, _| !GROUP_PROPERTIES.contains(&name.as_str())),
+        false => properties.retain(|key, _| !GROUP_PROPERTIES.contains(&key.as_str())),
     }
     if consumer.isolation == Isolation::ReadUncommitted
         && name.isolation() == Isolation::ReadCommitted
@@ -76,6 +78,7 @@ pub(super) fn configure(consumer: &PresentConsumer, plan: &mut Plan) {
     plan.application.not_checked.extend(items);
 }
 
+/// What the run does not check about the application's commits.
 fn about_commits(plan: &Plan) -> String {
     match plan.workload.name.consumers() {
         Consumers::Group => "whether the application processes each record before its offset is \
@@ -109,7 +112,8 @@ fn fit_to_group(properties: &mut Properties, plan: &Plan) -> Vec<String> {
     } else if is_classic && poll_ms < session_ms {
         remove(&[SESSION, HEARTBEAT, POLL], "librdkafka allows no session above the poll interval");
     }
-    // Both are set, because the profile's value for one may not fit the application's other one.
+    // If the application sets either the session timeout or the heartbeat interval, both are set:
+    // the profile's value for the other one may not fit.
     if properties.contains_key(SESSION) || properties.contains_key(HEARTBEAT) {
         properties.insert(SESSION.into(), session_ms.to_string());
         properties.entry(HEARTBEAT.into()).or_insert(HEARTBEAT_DEFAULT_MS.to_string());

@@ -16,9 +16,10 @@ pub(super) const PATHS: &[&str] = &[
 ];
 const DELIVERY_TIMEOUT: &str = "message.timeout.ms";
 const TRANSACTION_TIMEOUT: &str = "transaction.timeout.ms";
-/// Of both libraries.
+/// The default of librdkafka and of the Java client.
 const TRANSACTION_TIMEOUT_DEFAULT_MS: u64 = 60_000;
 
+/// The producer's value for the key of a plan at this path.
 pub(super) fn value(producer: &PresentProducer, path: &str) -> Option<String> {
     match path.strip_prefix("workload.")? {
         "acks" => Some(producer.acks.as_str().into()),
@@ -52,7 +53,8 @@ pub(super) fn fill(producer: &PresentProducer, name: WorkloadName, raw: &mut Raw
         && (retries, in_flight) == (producer.retries, producer.in_flight)
 }
 
-/// librdkafka refuses a delivery timeout above that of the transaction, which ends the send anyway.
+/// The transaction timeout, and the delivery timeout limited to it. librdkafka refuses a longer
+/// delivery timeout, and the transaction's timeout ends the send anyway.
 fn timeouts_in_transactions(producer: &PresentProducer, raw: &RawWorkload) -> Properties {
     let given = raw.properties.get(TRANSACTION_TIMEOUT).and_then(|value| value.0.parse().ok());
     let limit_ms = given
@@ -65,6 +67,7 @@ fn timeouts_in_transactions(producer: &PresentProducer, raw: &RawWorkload) -> Pr
     both.map(|(name, ms)| (name.to_string(), ms.to_string())).into()
 }
 
+/// What the run does not check, if only one of the application and the workload has transactions.
 pub(super) fn not_checked(producer: &PresentProducer, plan: &Plan) -> Option<String> {
     let name = plan.workload.name.as_str();
     match (producer.is_transactional, plan.workload.name.is_transactional()) {

@@ -1,6 +1,7 @@
 //! The settings and the replica placement of an existing topic, as keys of `[topic]`.
 //!
-//! What that topic inherits, the run's topic inherits too, because brokers may differ in it.
+//! A setting that the existing topic inherits from the brokers is not copied, because brokers may
+//! have different values. The run's topic inherits it too.
 
 use super::{add_missing, is_subset, number};
 use crate::fault::FaultName;
@@ -21,6 +22,7 @@ pub(super) const PATHS: &[&str] = &[
 const MIN_INSYNC: &str = "min.insync.replicas";
 const UNCLEAN: &str = "unclean.leader.election.enable";
 
+/// The topic's value for the key of a plan at this path.
 pub(super) fn value(topic: &PresentTopic, path: &str) -> Option<String> {
     match path.strip_prefix("topic.")? {
         "partitions" => Some(topic.replicas.len().to_string()),
@@ -32,7 +34,7 @@ pub(super) fn value(topic: &PresentTopic, path: &str) -> Option<String> {
     }
 }
 
-/// `None`: the key `flush` has no such value.
+/// The topic's own flush settings as a value of the key `flush`. `None`: it cannot express them.
 fn flush(topic: &PresentTopic) -> Option<Flush> {
     match (number(&topic.own, "flush.messages"), number(&topic.own, "flush.ms")) {
         (None, None) => Some(Flush::None),
@@ -42,7 +44,7 @@ fn flush(topic: &PresentTopic) -> Option<Flush> {
     }
 }
 
-/// Returns whether the keys that were there have the topic's values.
+/// Gives the missing keys the topic's values. Returns whether the given keys have them too.
 pub(super) fn fill(topic: &PresentTopic, raw: &mut RawTopic) -> bool {
     let is_unchanged = has_settings(topic, raw);
     let mut own = topic.own.clone();
@@ -52,11 +54,16 @@ pub(super) fn fill(topic: &PresentTopic, raw: &mut RawTopic) -> bool {
     if !raw.properties.keys().any(|name| name.starts_with("flush.")) {
         raw.flush = raw.flush.or(flush(topic));
     }
-    own.retain(|name, _| raw.flush.is_none() || !name.starts_with("flush."));
+    // A plan cannot have both the key `flush` and the properties that it stands for.
+    if raw.flush.is_some() {
+        own.retain(|name, _| !name.starts_with("flush."));
+    }
     add_missing(&mut raw.properties, own);
-    place(topic, raw) && is_unchanged
+    let has_same_placement = fill_placement(topic, raw);
+    has_same_placement && is_unchanged
 }
 
+/// Whether the settings that the plan gives are in effect on the topic too.
 fn has_settings(topic: &PresentTopic, raw: &RawTopic) -> bool {
     let has = |name: &str, value: String| {
         topic.effective.get(name).is_some_and(|effective| effective.eq_ignore_ascii_case(&value))
@@ -67,8 +74,9 @@ fn has_settings(topic: &PresentTopic, raw: &RawTopic) -> bool {
         && is_subset(&raw.properties, &topic.effective)
 }
 
-/// Returns whether the placement is that of the topic, or of its first partitions.
-fn place(topic: &PresentTopic, raw: &mut RawTopic) -> bool {
+/// Fills in the missing ones of `partitions`, `replication_factor` and `replicas`. Returns whether
+/// the placement is then that of the topic, or of its first partitions.
+fn fill_placement(topic: &PresentTopic, raw: &mut RawTopic) -> bool {
     let partitions = *raw.partitions.get_or_insert(topic.replicas.len() as u32);
     let factor = *raw.replication_factor.get_or_insert(topic.replication_factor());
     if raw.replicas.is_empty() && factor == topic.replication_factor() {
@@ -77,6 +85,7 @@ fn place(topic: &PresentTopic, raw: &mut RawTopic) -> bool {
     !raw.replicas.is_empty() && topic.replicas.starts_with(&raw.replicas)
 }
 
+/// Why the run does not test the topic's replica placement. `None`: it does.
 pub(super) fn not_checked(topic: &PresentTopic, plan: &Plan) -> Option<String> {
     let placed = &plan.topic.replicas;
     let why = if placed.is_empty() {

@@ -149,7 +149,7 @@ macro_rules! fault_tables {
             since: Option<String>,
             /// With `wait`: the id of the step whose targets are meant.
             step: Option<String>,
-            /// Of a wait, except for `"time"`.
+            /// The time limit of a wait, except for `"time"`.
             /// Default: `"10s"`
             timeout: Option<Millis>,
             /// What follows a timeout. `"give-up"` heals all faults, and the run is unknown.

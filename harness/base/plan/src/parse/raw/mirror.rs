@@ -47,13 +47,13 @@ pub struct RawMirror {
     /// 1 to 9, named `w1`, `w2`, ….
     /// Default: 1
     pub workers: Option<u32>,
-    /// Of MirrorMaker; Maven fetches it once.
+    /// The release of MirrorMaker; Maven fetches it once.
     /// Default: 4.3.1
     pub release: Option<String>,
     /// Instead of `release`: a directory with `libs/*.jar`.
     /// Default: `$HIGHWATER_MIRROR_HOME`
     pub kafka_home: Option<String>,
-    /// Of each worker.
+    /// The maximum heap of each worker.
     /// Default: `"256MiB"`
     pub heap: Option<Bytes>,
     /// Your `mm2.properties`. Its settings replace the keys from `mode` to `sync_groups`.

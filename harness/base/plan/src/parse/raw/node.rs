@@ -62,7 +62,7 @@ pub struct RawNode {
     /// `kubernetes`: the broker's pod.
     /// Required.
     pub pod: Option<String>,
-    /// `kubernetes`: of the pod.
+    /// `kubernetes`: the namespace of the pod.
     /// Default: that of `kubectl`
     pub namespace: Option<String>,
     /// `container`, `kubernetes`: an image with `nft` or `iptables`, for [cuts without
@@ -80,7 +80,7 @@ pub struct RawLogin {
     /// Root, or a user who may use `sudo -n`.
     /// Required.
     pub user: String,
-    /// Of the SSH server.
+    /// The port of the SSH server.
     /// Default: 22
     pub port: Option<std::num::NonZeroU16>,
     /// A [reference](security.md#targetclient) to a private key without a passphrase.

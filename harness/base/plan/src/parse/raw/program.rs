@@ -46,7 +46,7 @@ pub struct RawProgram {
     pub dead_letter: Option<String>,
     /// Further topics that are created, and not checked.
     pub topics: Vec<String>,
-    /// Or `exactly-once`, `at-most-once`.
+    /// What the program promises: `at-least-once`, `exactly-once` or `at-most-once`.
     /// Default: `at-least-once`
     pub promise: Delivery,
     /// The records of each key keep their order.

@@ -67,6 +67,7 @@ impl<T> Visitor<'_> for WordOrNumber<T> {
     }
 }
 
+/// Implements `Deserialize` with `$read`, which gets the value as text, also if it is a number.
 macro_rules! word_or_number {
     ($type:ty, $expected:expr, $read:expr) => {
         impl<'de> Deserialize<'de> for $type {
@@ -123,6 +124,7 @@ schema!(RawWorkloadName, {
     "type": "string", "enum": Vec::from_iter(WorkloadName::ALL.iter().map(|name| name.as_str()))
 });
 
+/// What an error expects in place of an unknown workload: the list of all their names.
 static WORKLOADS: LazyLock<String> = LazyLock::new(|| {
     let names = Vec::from_iter(WorkloadName::ALL.iter().map(|name| format!("{:?}", name.as_str())));
     let (last, others) = names.split_last().expect("the catalogue has workloads");

@@ -41,7 +41,7 @@ fn keys(node: &RawNode) -> [Key; 15] {
 }
 
 impl Validator<'_> {
-    pub(super) fn node_access(&mut self, raw: Vec<RawNode>) -> Vec<NodeAccess> {
+    pub(super) fn read_node_access(&mut self, raw: Vec<RawNode>) -> Vec<NodeAccess> {
         let mut entries: Vec<NodeAccess> = Vec::new();
         for (at, node) in raw.into_iter().enumerate() {
             let path = format!("target.node.{at}");
@@ -56,14 +56,14 @@ impl Validator<'_> {
                 metrics: node.metrics.clone(),
                 timeout: node.timeout.unwrap_or(COMMAND_TIMEOUT_DEFAULT),
                 supervised: node.supervised.unwrap_or(false),
-                via: self.via(&path, node),
+                via: self.read_via(&path, node),
             });
         }
         entries
     }
 
     /// How faults reach the nodes of an entry; `None`: not at all.
-    fn via(&mut self, path: &str, node: RawNode) -> Option<Via> {
+    fn read_via(&mut self, path: &str, node: RawNode) -> Option<Via> {
         let kind = node.via.or_else(|| {
             node.inject.as_ref().map(|inject| match inject {
                 RawAction::Command(_) => ViaKind::Command,
@@ -79,18 +79,18 @@ impl Validator<'_> {
             }
         }
         Some(match kind? {
-            ViaKind::Command => self.commands(path, node),
-            ViaKind::Ssh => self.ssh(path, node),
+            ViaKind::Command => self.read_commands(path, node),
+            ViaKind::Ssh => self.read_ssh(path, node),
             ViaKind::Container => {
                 let help = "add the container's name: container = \"kafka-{id}\"";
-                let container = self.required_text(path, "container", node.container, help);
+                let container = self.require_text(path, "container", node.container, help);
                 let program = node.program.unwrap_or_else(|| "docker".to_string());
                 Via::Container { container, program, debug_image: node.debug_image }
             }
             ViaKind::Kubernetes => {
                 let help = "add the pod's name: pod = \"kafka-{id}\"";
                 Via::Kubernetes {
-                    pod: self.required_text(path, "pod", node.pod, help),
+                    pod: self.require_text(path, "pod", node.pod, help),
                     namespace: node.namespace,
                     debug_image: node.debug_image,
                     container: node.container,
@@ -98,25 +98,19 @@ impl Validator<'_> {
                     program: node.program.unwrap_or_else(|| "kubectl".to_string()),
                 }
             }
-            ViaKind::Http => self.requests(path, node),
+            ViaKind::Http => self.read_requests(path, node),
         })
     }
 
-    fn required_text(
-        &mut self,
-        path: &str,
-        key: &str,
-        value: Option<String>,
-        help: &str,
-    ) -> String {
+    fn require_text(&mut self, path: &str, key: &str, value: Option<String>, help: &str) -> String {
         if value.as_ref().is_none_or(|value| value.trim().is_empty()) {
             self.error(path, format!("`{key}` is missing"), help);
         }
         value.unwrap_or_default()
     }
 
-    fn ssh(&mut self, path: &str, node: RawNode) -> Via {
-        self.required_text(
+    fn read_ssh(&mut self, path: &str, node: RawNode) -> Via {
+        self.require_text(
             path,
             "host",
             node.host,
@@ -138,7 +132,7 @@ impl Validator<'_> {
                 "remove `login` to use the program `ssh`, for example with a jump host",
             );
         }
-        let login = node.login.map(|login| self.login(path, login));
+        let login = node.login.map(|login| self.read_login(path, login));
         Via::Ssh {
             unit,
             process: node.process,
@@ -148,8 +142,8 @@ impl Validator<'_> {
         }
     }
 
-    fn login(&mut self, path: &str, raw: RawLogin) -> SshLogin {
-        let key = raw.key.and_then(|key| self.reference_or_text(path, key));
+    fn read_login(&mut self, path: &str, raw: RawLogin) -> SshLogin {
+        let key = raw.key.and_then(|key| self.read_reference_or_text(path, key));
         if let Some(key) = &key {
             self.require_reference("target", "the `key` of `login`", key);
         }
@@ -157,7 +151,7 @@ impl Validator<'_> {
         SshLogin { user: raw.user, port, key, known_hosts: raw.known_hosts }
     }
 
-    fn commands(&mut self, path: &str, node: RawNode) -> Via {
+    fn read_commands(&mut self, path: &str, node: RawNode) -> Via {
         let mut command = |key: &str, action: Option<RawAction>| match action {
             Some(RawAction::Request(_)) => {
                 let help = "use a shell command, or set via = \"http\"";
@@ -171,21 +165,22 @@ impl Validator<'_> {
         let probe = command("probe", node.probe);
         let help = "add a shell command, which finds the fault in HIGHWATER_FAULT";
         Via::Command {
-            inject: self.required_text(path, "inject", inject, help),
+            inject: self.require_text(path, "inject", inject, help),
             probe,
-            heal: self.required_text(path, "heal", heal, help),
+            heal: self.require_text(path, "heal", heal, help),
         }
     }
 
-    fn requests(&mut self, path: &str, node: RawNode) -> Via {
-        let absent = || HttpRequest {
-            method: METHODS[0].to_string(),
+    fn read_requests(&mut self, path: &str, node: RawNode) -> Via {
+        // Stands in for a missing request, whose error rejects the plan.
+        let placeholder = || HttpRequest {
+            method: "GET".to_string(),
             url: String::new(),
             body: None,
             status: Vec::new(),
         };
-        let inject = self.request(path, "inject", node.inject);
-        let heal = self.request(path, "heal", node.heal);
+        let inject = self.read_request(path, "inject", node.inject);
+        let heal = self.read_request(path, "heal", node.heal);
         for (key, request) in [("inject", &inject), ("heal", &heal)] {
             if request.is_none() {
                 let help = format!("add {key} = {{ url = \"http://{{host}}:8080/{{fault}}\" }}");
@@ -193,14 +188,19 @@ impl Validator<'_> {
             }
         }
         Via::Http {
-            inject: inject.unwrap_or_else(absent),
-            probe: self.request(path, "probe", node.probe),
-            heal: heal.unwrap_or_else(absent),
-            headers: self.headers(path, node.headers),
+            inject: inject.unwrap_or_else(placeholder),
+            probe: self.read_request(path, "probe", node.probe),
+            heal: heal.unwrap_or_else(placeholder),
+            headers: self.read_headers(path, node.headers),
         }
     }
 
-    fn request(&mut self, path: &str, key: &str, action: Option<RawAction>) -> Option<HttpRequest> {
+    fn read_request(
+        &mut self,
+        path: &str,
+        key: &str,
+        action: Option<RawAction>,
+    ) -> Option<HttpRequest> {
         let request = match action? {
             RawAction::Request(request) => request,
             RawAction::Command(_) => {
@@ -223,14 +223,14 @@ impl Validator<'_> {
         Some(request)
     }
 
-    fn headers(
+    fn read_headers(
         &mut self,
         path: &str,
         raw: BTreeMap<String, RawClientProperty>,
     ) -> BTreeMap<String, ClientProperty> {
         let mut headers = BTreeMap::new();
         for (name, value) in raw {
-            let Some(value) = self.reference_or_text(path, value) else { continue };
+            let Some(value) = self.read_reference_or_text(path, value) else { continue };
             if SECRET_HEADERS.iter().any(|part| name.to_ascii_lowercase().contains(part)) {
                 self.require_reference("target", &format!("the header `{name}`"), &value);
             }

@@ -4,7 +4,7 @@ use super::Validator;
 use crate::plan::{Plan, TargetKind, Topic};
 
 impl Validator<'_> {
-    pub(super) fn application(&mut self, plan: &Plan) {
+    pub(super) fn check_application(&mut self, plan: &Plan) {
         if plan.application.sources.topic.is_some() && plan.target.kind != TargetKind::External {
             let message = "a cluster that highwater starts has no existing topic";
             self.error("application.topic", message, "add --bootstrap HOST:PORT or --cluster FILE");
@@ -15,7 +15,7 @@ impl Validator<'_> {
         }
     }
 
-    pub(super) fn placement(&mut self, plan: &Plan) {
+    pub(super) fn check_placement(&mut self, plan: &Plan) {
         let Topic { replicas, partitions, replication_factor: factor, .. } = &plan.topic;
         if replicas.is_empty() {
             return;

@@ -25,14 +25,14 @@ fn max_poll_intervals(profile: Profile) -> (Millis, Millis) {
 }
 
 impl Validator<'_> {
-    pub(super) fn client_fault(
+    pub(super) fn read_client_fault(
         &mut self,
         path: &str,
         name: FaultName,
         raw: &mut RawParameters,
         plan: &Plan,
     ) -> Option<ClientFault> {
-        if let Some(interruption) = self.interruption(path, name, raw, plan) {
+        if let Some(interruption) = self.read_interruption(path, name, raw, plan) {
             return Some(ClientFault::Program(interruption));
         }
         if name == FaultName::KillProducer {
@@ -49,11 +49,11 @@ impl Validator<'_> {
                     "`kill-consumer` needs a driver: librdkafka has no process of its own";
                 self.error(path, message, "add --client java, or use `stall-consumer`");
             }
-            self.has_other_members(path, plan);
+            self.require_other_members(path, plan);
             return Some(ClientFault::KillConsumer);
         }
         if name == FaultName::StallConsumer {
-            return self.stall_consumer(path, raw, plan);
+            return self.read_stall_consumer(path, raw, plan);
         }
         if name == FaultName::Fence {
             if !plan.workload.name.needs_transactions() {
@@ -64,6 +64,7 @@ impl Validator<'_> {
             }
             return Some(ClientFault::Fence);
         }
+        // The only remaining fault is `connection-storm`.
         let sockets = raw.sockets.take().unwrap_or(SOCKETS_DEFAULT);
         let fits =
             u16::try_from(sockets).ok().filter(|n| (1..=SOCKETS_MAX).contains(&u64::from(*n)));
@@ -74,8 +75,9 @@ impl Validator<'_> {
         fits.map(|sockets| ClientFault::ConnectionStorm { sockets })
     }
 
-    /// A fault on a member is confirmed when other members have its partitions.
-    fn has_other_members(&mut self, path: &str, plan: &Plan) {
+    /// Rejects workloads in which no other group member could take over the target's partitions.
+    /// Only that takeover confirms a fault on a member.
+    fn require_other_members(&mut self, path: &str, plan: &Plan) {
         let workload = &plan.workload;
         let (consumers, partitions) = (workload.consumers, plan.topic.partitions);
         if !workload.name.has_group() {
@@ -95,13 +97,13 @@ impl Validator<'_> {
         }
     }
 
-    fn stall_consumer(
+    fn read_stall_consumer(
         &mut self,
         path: &str,
         raw: &mut RawParameters,
         plan: &Plan,
     ) -> Option<ClientFault> {
-        self.has_other_members(path, plan);
+        self.require_other_members(path, plan);
         if plan.workload.client == Client::FranzGo && plan.workload.churn == Some(Millis(0)) {
             let message = "a stalled member of franz-go stays in its group until a rebalance";
             self.error(path, message, "remove `churn` from [workload], or use `kill-consumer`");
@@ -117,7 +119,7 @@ impl Validator<'_> {
     }
 
     /// The clients that the fault targets: one, drawn at random, or all of its kind.
-    pub(super) fn client_target(
+    pub(super) fn read_client_target(
         &mut self,
         path: &str,
         fault: ClientFault,
@@ -128,7 +130,7 @@ impl Validator<'_> {
             ClientFault::KillConsumer | ClientFault::StallConsumer { .. } => {
                 [Role::Member].as_slice()
             }
-            // In the copying workload, the group members have the transactional ids.
+            // In the workload `exactly-once`, the group members have the transactional ids.
             ClientFault::Fence if plan.workload.name.has_group() => &[Role::Member],
             ClientFault::Fence => &[Role::Producer, Role::Producers],
             ClientFault::Program(_) => &[Role::Instance, Role::Instances],
@@ -136,11 +138,11 @@ impl Validator<'_> {
                 &[Role::Producer, Role::Producers]
             }
         };
-        self.role_among(path, fault.name(), on, clients, "clients")
+        self.read_role_among(path, fault.name(), on, clients, "clients")
     }
 
     /// Rejects roles of dedicated controllers: clients do not connect to them.
-    pub(super) fn has_clients(&mut self, path: &str, on: &Role, plan: &Plan) {
+    pub(super) fn require_client_listener(&mut self, path: &str, on: &Role, plan: &Plan) {
         if is_dedicated_controller(on, plan) {
             let message = format!("clients do not connect to a `{}`", role_name(on));
             self.error(path, message, "use a broker, such as on = \"leader\"");

@@ -21,15 +21,17 @@ const STROBE_DEFAULT: Millis = Millis(500);
 const STROBE_MS: std::ops::RangeInclusive<u64> = 100..=10_000;
 
 impl Validator<'_> {
-    pub(super) fn clock_fault(
+    pub(super) fn read_clock_fault(
         &mut self,
         path: &str,
         name: FaultName,
         raw: &mut RawParameters,
     ) -> Option<ClockFault> {
         match name {
-            FaultName::ClockJump => Some(ClockFault::Jump { by: self.clock_offset(path, raw)? }),
-            FaultName::ClockDrift => Some(ClockFault::Drift { rate: self.drift(path, raw)? }),
+            FaultName::ClockJump => {
+                Some(ClockFault::Jump { by: self.read_clock_offset(path, raw)? })
+            }
+            FaultName::ClockDrift => Some(ClockFault::Drift { rate: self.read_drift(path, raw)? }),
             FaultName::ClockStrobe => {
                 let period = raw.period.take().unwrap_or(STROBE_DEFAULT);
                 if !STROBE_MS.contains(&period.0) {
@@ -38,13 +40,13 @@ impl Validator<'_> {
                     let help = format!("use {least} to {most}");
                     self.error(&format!("{path}.period"), message, help);
                 }
-                Some(ClockFault::Strobe { by: self.clock_offset(path, raw)?, period })
+                Some(ClockFault::Strobe { by: self.read_clock_offset(path, raw)?, period })
             }
             other => unreachable!("`{other}` is no fault on clocks"),
         }
     }
 
-    fn clock_offset(&mut self, path: &str, raw: &mut RawParameters) -> Option<ClockOffset> {
+    fn read_clock_offset(&mut self, path: &str, raw: &mut RawParameters) -> Option<ClockOffset> {
         let Some(by) = raw.by.take() else {
             let help =
                 "add by = \"5m\" for a clock that is ahead, or by = \"-5m\" for one that is behind";
@@ -60,7 +62,7 @@ impl Validator<'_> {
         Some(by)
     }
 
-    fn drift(&mut self, path: &str, raw: &mut RawParameters) -> Option<Drift> {
+    fn read_drift(&mut self, path: &str, raw: &mut RawParameters) -> Option<Drift> {
         let Some(rate) = raw.rate.take() else {
             let help = "add rate = \"+5%\" for a fast clock, or rate = \"-5%\" for a slow one";
             self.error(path, "`rate` is missing", help);
@@ -81,10 +83,10 @@ impl Validator<'_> {
 
     /// Rejects nodes that report no time: brokers report theirs, but of dedicated controllers only
     /// the active one does.
-    pub(super) fn reports_time(&mut self, path: &str, on: &Role, plan: &Plan) {
-        let is_apart = plan.target.controllers != Controllers::Combined;
+    pub(super) fn require_reported_time(&mut self, path: &str, on: &Role, plan: &Plan) {
+        let has_dedicated_controllers = plan.target.controllers != Controllers::Combined;
         let is_silent = match on {
-            Role::ControllerFollower => is_apart,
+            Role::ControllerFollower => has_dedicated_controllers,
             Role::ControllerObserver => true,
             _ => false,
         };

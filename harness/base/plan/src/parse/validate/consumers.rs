@@ -7,7 +7,8 @@ use model::settings::GroupProtocol;
 const SELECTOR: &str = "replica.selector.class";
 
 impl Validator<'_> {
-    pub(super) fn group_protocol(
+    /// Accepts `classic`, and the newer protocol of the workload: `streams` or `consumer`.
+    pub(super) fn read_group_protocol(
         &mut self,
         given: Option<GroupProtocol>,
         name: WorkloadName,
@@ -29,9 +30,9 @@ impl Validator<'_> {
         given.or(is_streams.then_some(own))
     }
 
-    /// With an unknown rack, or without a selector, consumers would read from the leaders, and the
-    /// run would not show it.
-    pub(super) fn consumer_racks(&mut self, racks: &[String], target: &Target) {
+    /// Rejects unknown racks, and brokers without a replica selector. In both cases consumers would
+    /// read from the leaders, and the run would not show it.
+    pub(super) fn check_consumer_racks(&mut self, racks: &[String], target: &Target) {
         if racks.is_empty() || target.kind == TargetKind::External {
             return;
         }

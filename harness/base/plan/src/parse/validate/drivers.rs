@@ -5,7 +5,7 @@ use crate::plan::{Consumers, Launch, Plan};
 use model::settings::Commits;
 
 impl Validator<'_> {
-    pub(super) fn driver(&mut self, plan: &Plan) {
+    pub(super) fn check_driver(&mut self, plan: &Plan) {
         let workload = &plan.workload;
         if workload.client.is_built_in() {
             if !plan.target.launch.is_empty() && plan.clients().len() == 1 {
@@ -21,7 +21,8 @@ impl Validator<'_> {
         }
     }
 
-    pub(super) fn launch(&mut self, places: Vec<Launch>) -> Vec<Launch> {
+    /// Rejects unknown placeholders in the commands, and returns the entries unchanged.
+    pub(super) fn read_launch(&mut self, places: Vec<Launch>) -> Vec<Launch> {
         for (at, Launch { command, cleanup, .. }) in places.iter().enumerate() {
             for (key, text, known) in [
                 ("command", command.text.as_str(), "{name}, {client} or {run}"),
@@ -42,7 +43,7 @@ impl Validator<'_> {
     }
 }
 
-/// Words in braces, without JSON and the variables of a shell.
+/// The lower-case words in braces, with the braces. JSON and `${name}` of a shell do not match.
 fn placeholders(text: &str) -> impl Iterator<Item = &str> {
     text.match_indices('{').filter_map(|(at, _)| {
         let (word, _) = text[at + 1..].split_once('}')?;

@@ -15,9 +15,9 @@ pub(super) const RECOVERY: Millis = Millis(180_000);
 
 impl Validator<'_> {
     /// Rejects keys that describe clusters of the other kinds.
-    pub(super) fn external_keys(&mut self, raw: &RawTarget) {
+    pub(super) fn check_external_keys(&mut self, raw: &RawTarget) {
         let is_external = raw.kind == Some(TargetKind::External);
-        let own = [
+        let external_keys = [
             ("prefix", raw.prefix.is_some()),
             ("bootstrap", raw.bootstrap.is_some()),
             ("damaged", raw.damaged.is_some()),
@@ -29,9 +29,9 @@ impl Validator<'_> {
             ("command_config", raw.command_config.is_some()),
             ("node", !raw.node.is_empty()),
         ];
-        // Printed plans have it with its default.
+        // A printed plan has `defects = []` for every kind of target.
         let defects = raw.defects.as_ref().is_some_and(|given| !given.is_empty());
-        let others = [
+        let local_keys = [
             ("defects", defects),
             ("kafka_home", raw.kafka_home.is_some()),
             ("heap", raw.heap.is_some()),
@@ -46,12 +46,12 @@ impl Validator<'_> {
         ];
         let (wrong, message, help) = match is_external {
             true => (
-                others.as_slice(),
+                local_keys.as_slice(),
                 "describes a cluster that highwater starts",
                 "remove it: an external cluster is as its operators configured it",
             ),
             false => (
-                own.as_slice(),
+                external_keys.as_slice(),
                 "describes a cluster that highwater did not start",
                 "set kind = \"external\", or remove it",
             ),
@@ -96,7 +96,7 @@ impl Validator<'_> {
         selected
     }
 
-    pub(super) fn client_properties(
+    pub(super) fn read_client_properties(
         &mut self,
         raw: BTreeMap<String, RawClientProperty>,
     ) -> BTreeMap<String, ClientProperty> {
@@ -107,7 +107,7 @@ impl Validator<'_> {
                 let message = format!("`{name}` is not a property of TLS or SASL");
                 self.error(&path, message, "set it in [workload.properties]");
             }
-            let Some(property) = self.reference_or_text(&path, value) else { continue };
+            let Some(property) = self.read_reference_or_text(&path, value) else { continue };
             if name == "sasl.jaas.config" && matches!(property, ClientProperty::Text(_)) {
                 let message =
                     "`sasl.jaas.config` contains secrets, and plans are stored with every run";
@@ -122,16 +122,17 @@ impl Validator<'_> {
         properties
     }
 
-    /// The workload's properties are in the history, and the admin client does not use them.
-    pub(super) fn no_security(&mut self, workload: &BTreeMap<String, String>) {
+    /// Rejects properties of TLS and SASL among those of the workload: these are stored in the
+    /// history, and the admin client does not use them.
+    pub(super) fn reject_security_properties(&mut self, workload: &BTreeMap<String, String>) {
         for name in workload.keys().filter(|name| is_of_security(name)) {
             let message = format!("`{name}` is a property of TLS or SASL");
             self.error("workload.properties", message, "set it in [target.client]");
         }
     }
 
-    /// Rejects a secret that is in the plan's text. `path`: not the place of the value, whose line
-    /// would be printed.
+    /// Rejects a secret that is in the plan's text. `path` must not be that of the secret itself,
+    /// because the error prints the line at `path`.
     pub(super) fn require_reference(&mut self, path: &str, name: &str, secret: &ClientProperty) {
         if matches!(secret, ClientProperty::Text(_)) {
             let message = format!("{name} is a secret, and plans are stored with every run");
@@ -141,7 +142,7 @@ impl Validator<'_> {
         }
     }
 
-    pub(super) fn reference_or_text(
+    pub(super) fn read_reference_or_text(
         &mut self,
         path: &str,
         value: RawClientProperty,
@@ -164,7 +165,7 @@ impl Validator<'_> {
         }
     }
 
-    pub(super) fn prefix(&mut self, prefix: Option<String>) -> String {
+    pub(super) fn read_prefix(&mut self, prefix: Option<String>) -> String {
         let prefix = prefix.unwrap_or_default();
         if !prefix.chars().all(is_name_character) || prefix.len() > 100 {
             let help = "use letters, digits, `-`, `_` and `.`, at most 100 characters";
@@ -174,11 +175,18 @@ impl Validator<'_> {
     }
 
     /// Rejects faults that this target cannot have. `path`: the fault or the step.
-    pub(super) fn works_on_external(&mut self, path: &str, fault: Fault, on: &Role, plan: &Plan) {
+    pub(super) fn check_fault_on_external(
+        &mut self,
+        path: &str,
+        fault: Fault,
+        on: &Role,
+        plan: &Plan,
+    ) {
         if plan.target.kind != TargetKind::External {
             return;
         }
-        let named = match on {
+        // A node's name is one letter, followed by its id.
+        let named_id = match on {
             Role::Node(name) => name.get(1..).and_then(|id| id.parse::<i32>().ok()),
             _ => None,
         };
@@ -205,7 +213,7 @@ impl Validator<'_> {
                 self.error(path, message, help);
             }
             _ => {
-                if let Some(id) = named.filter(|id| !is_reached(*id)) {
+                if let Some(id) = named_id.filter(|id| !is_reached(*id)) {
                     let message = format!("the plan does not allow faults on node {id}");
                     let help = format!("add [[target.node]] with id = {id} and `via`");
                     self.error(&format!("{path}.on"), message, help);
@@ -234,7 +242,7 @@ impl Validator<'_> {
 
     /// The help for a fault that needs dedicated controllers. `None`: the cluster has them, or may
     /// have them. `local`: the help for a cluster that highwater starts.
-    pub(super) fn lacks_controllers(
+    pub(super) fn help_if_controllers_combined(
         &self,
         plan: &Plan,
         local: &'static str,

@@ -1,9 +1,9 @@
 //! Checks single faults: roles, times and limits.
 
-use super::Validator;
 use super::external::larger_cluster;
 use super::mix::Trigger;
 use super::parameters::ResolvedFault;
+use super::{BROKER_PREFIX, CONTROLLER_PREFIX, Validator};
 use crate::fault::Fault;
 use crate::parse::raw::RawFault;
 use crate::plan::*;
@@ -14,6 +14,8 @@ use model::fault::{Consequence, Destroys, Role};
 /// The most times that one entry may be injected.
 const COUNT_MAX: u32 = 10_000;
 const HOLD_DEFAULT_MS: u64 = 3_000;
+/// The shortest period in `every`.
+const PERIOD_MS_MIN: u64 = 100;
 
 /// The keys of a plan that decide when or how often an entry is injected.
 pub struct RawTrigger {
@@ -27,7 +29,7 @@ pub struct RawTrigger {
 }
 
 impl Validator<'_> {
-    pub(super) fn fault<T: Trigger>(
+    pub(super) fn read_fault<T: Trigger>(
         &mut self,
         path: &str,
         mut raw: RawFault,
@@ -49,15 +51,15 @@ impl Validator<'_> {
                 self.error(&format!("{path}.{key}"), message, "use it in a [[recipe]]");
             }
         }
-        self.fits(path, fault, &on, pick, peers.as_ref(), plan);
+        self.check_roles(path, fault, &on, pick, peers.as_ref(), plan);
         match fault {
             Fault::Split { shape } => {
-                self.split_within_limits(&format!("{path}.shape"), shape, plan)
+                self.check_split_damage(&format!("{path}.shape"), shape, plan)
             }
             // These damage no node.
             Fault::Topic(_) | Fault::Store(_) | Fault::Voter(_) => {}
             Fault::Client(fault) if fault.targets_clients() => {}
-            _ => self.within_limits(&format!("{path}.on"), &on, plan),
+            _ => self.check_damage_limit(&format!("{path}.on"), &on, plan),
         }
         let times = RawTrigger {
             from: raw.from,
@@ -77,6 +79,7 @@ impl Validator<'_> {
                 "use for = \"2s\"",
             );
         }
+        // `select_faults` has taken `optional` from every fault outside of a mix.
         if raw.optional.is_some() {
             let help = "remove `optional`, or use a [[fault]]";
             self.error(&format!("{path}.optional"), "an entry of a mix cannot be optional", help);
@@ -91,11 +94,11 @@ impl Validator<'_> {
         }
         let follow = raw.follow.unwrap_or(false);
         if follow {
-            self.can_follow(&format!("{path}.follow"), fault, &on);
+            self.check_follow(&format!("{path}.follow"), fault, &on);
         }
         let failover = raw.failover.unwrap_or(false);
         if failover {
-            self.can_fail_over(&format!("{path}.failover"), &on, follow);
+            self.check_failover(&format!("{path}.failover"), &on, follow);
         }
         (self.problems.len() == before).then_some(PlannedFault {
             fault,
@@ -110,7 +113,7 @@ impl Validator<'_> {
         })
     }
 
-    fn can_fail_over(&mut self, path: &str, on: &Role, follows: bool) {
+    fn check_failover(&mut self, path: &str, on: &Role, follows: bool) {
         if !matches!(on, Role::Leader | Role::Controller) {
             let message = format!("the cluster elects no `{}`", role_name(on));
             self.error(
@@ -129,7 +132,7 @@ impl Validator<'_> {
 
     /// Rejects `follow` for roles that never move, and for faults that cannot be undone completely
     /// on the former node.
-    fn can_follow(&mut self, path: &str, fault: Fault, on: &Role) {
+    fn check_follow(&mut self, path: &str, fault: Fault, on: &Role) {
         let moves = matches!(
             on,
             Role::Leader
@@ -151,10 +154,10 @@ impl Validator<'_> {
         }
     }
 
-    /// A role or a node's name.
-    pub(super) fn role(&mut self, path: &str, text: &str, plan: &Plan) -> Option<Role> {
+    /// Parses the name of a role or of a node.
+    pub(super) fn read_role(&mut self, path: &str, text: &str, plan: &Plan) -> Option<Role> {
         if self.is_of_workers() {
-            return self.worker_role(path, text, plan);
+            return self.read_worker_role(path, text, plan);
         }
         if let Some((_, role, _)) = ROLES.iter().find(|(name, _, _)| *name == text) {
             return Some(role.clone());
@@ -162,9 +165,9 @@ impl Validator<'_> {
         let number = |prefix: char| text.strip_prefix(prefix)?.parse::<u32>().ok();
         // The names of an external cluster's nodes follow from their ids, which are not known yet.
         let is_external = plan.target.kind == TargetKind::External;
-        let broker =
-            number('n').is_some_and(|n| is_external || (1..=plan.target.nodes).contains(&n));
-        let controller = number('c')
+        let broker = number(BROKER_PREFIX)
+            .is_some_and(|n| is_external || (1..=plan.target.nodes).contains(&n));
+        let controller = number(CONTROLLER_PREFIX)
             .is_some_and(|n| is_external || (1..=plan.target.dedicated_controllers()).contains(&n));
         if broker || controller {
             return Some(Role::Node(text.to_string()));
@@ -182,7 +185,7 @@ impl Validator<'_> {
 
     /// Rejects faults on roles on which they cannot work in this cluster. `path`: the fault or the
     /// step.
-    pub(super) fn fits(
+    pub(super) fn check_roles(
         &mut self,
         path: &str,
         fault: Fault,
@@ -192,23 +195,23 @@ impl Validator<'_> {
         plan: &Plan,
     ) {
         if let Some(Peers::Role(peers)) = peers {
-            self.can_exist(&format!("{path}.peers"), peers, plan);
+            self.require_possible_role(&format!("{path}.peers"), peers, plan);
         }
-        self.works_on_external(path, fault, on, plan);
+        self.check_fault_on_external(path, fault, on, plan);
         if fault == Fault::ReplaceBroker {
-            self.replaces(path, on, plan);
+            self.check_replacement(path, on, plan);
         }
         let path = &format!("{path}.on");
-        self.can_exist(path, on, plan);
+        self.require_possible_role(path, on, plan);
         if pick != Pick::Any && *on != Role::Follower {
             let message = format!("`pick = \"{}\"` selects one of the followers", pick.as_str());
             self.error(path, message, "use on = \"follower\", or remove `pick`");
         }
-        self.keeps_votes(path, fault, on, plan);
+        self.reject_loss_of_votes(path, fault, on, plan);
     }
 
     /// Rejects faults that would make a controller forget its votes, which Raft does not tolerate.
-    fn keeps_votes(&mut self, path: &str, fault: Fault, on: &Role, plan: &Plan) {
+    fn reject_loss_of_votes(&mut self, path: &str, fault: Fault, on: &Role, plan: &Plan) {
         let message = if fault.consequences().contains(&Consequence::EmptyDisk) {
             "wiping a controller's disk also deletes its votes"
         } else if fault.destroys() == Destroys::Newer {
@@ -218,9 +221,9 @@ impl Validator<'_> {
         };
         let is_controller =
             matches!(on, Role::Controller | Role::ControllerFollower | Role::ControllerObserver)
-                || matches!(on, Role::Node(name) if name.starts_with('c'));
+                || matches!(on, Role::Node(name) if name.starts_with(CONTROLLER_PREFIX));
         let help = "use dedicated controllers, [target] controllers = 3, and a broker in `on`";
-        if let Some(help) = self.lacks_controllers(plan, help) {
+        if let Some(help) = self.help_if_controllers_combined(plan, help) {
             self.error(path, message, help);
         } else if is_controller {
             self.error(path, message, help);
@@ -228,7 +231,7 @@ impl Validator<'_> {
     }
 
     /// Rejects roles that no node of this cluster can have.
-    pub(super) fn can_exist(&mut self, path: &str, role: &Role, plan: &Plan) {
+    pub(super) fn require_possible_role(&mut self, path: &str, role: &Role, plan: &Plan) {
         let factor = plan.topic.replication_factor;
         let follows = matches!(role, Role::Follower | Role::Followers | Role::Successor);
         if follows && factor < 2 {
@@ -271,21 +274,24 @@ impl Validator<'_> {
         }
     }
 
-    fn within_limits(&mut self, path: &str, on: &Role, plan: &Plan) {
+    fn check_damage_limit(&mut self, path: &str, on: &Role, plan: &Plan) {
         let brokers = plan.target.nodes as usize;
         let controllers = plan.controller_count() as usize;
         let minority = brokers.saturating_sub(1) / 2;
-        let (hit, among, what) = match on {
+        let (damaged, total, kind) = match on {
             Role::Controller | Role::ControllerFollower => (1, controllers, "controllers"),
             // An observer has no vote that the quorum could miss.
             Role::ControllerObserver => (0, controllers, "controllers"),
-            Role::Node(name) if name.starts_with('c') => (1, controllers, "controllers"),
+            Role::Node(name) if name.starts_with(CONTROLLER_PREFIX) => {
+                (1, controllers, "controllers")
+            }
             Role::Followers => {
                 (plan.topic.replication_factor.saturating_sub(1).into(), brokers, "brokers")
             }
             Role::Rack => {
-                let brokers_in =
-                    |rack: &Vec<String>| rack.iter().filter(|node| node.starts_with('n')).count();
+                let brokers_in = |rack: &Vec<String>| {
+                    rack.iter().filter(|node| node.starts_with(BROKER_PREFIX)).count()
+                };
                 let racks = plan.target.racks.iter().flatten();
                 (racks.map(brokers_in).max().unwrap_or(0), brokers, "brokers")
             }
@@ -294,18 +300,25 @@ impl Validator<'_> {
             Role::All => (brokers, brokers, "brokers"),
             _ => (1, brokers, "brokers"),
         };
-        let allowed = plan.limits.damaged.among(among);
-        if hit > allowed && self.knows_cluster {
+        let allowed = plan.limits.damaged.among(total);
+        if damaged > allowed && self.knows_cluster {
             let message = format!(
-                "`{}` damages {hit} of {among} {what} at the same time, but the limit is {allowed}",
+                "`{}` damages {damaged} of {total} {kind} at the same time, \
+                 but the limit is {allowed}",
                 role_name(on)
             );
-            let help = format!("use a larger cluster, or allow it with [limits] damaged = {hit}");
+            let help =
+                format!("use a larger cluster, or allow it with [limits] damaged = {damaged}");
             self.error(path, message, help);
         }
     }
 
-    pub(super) fn recurrence(&mut self, path: &str, raw: RawTrigger, plan: &Plan) -> Recurrence {
+    pub(super) fn read_recurrence(
+        &mut self,
+        path: &str,
+        raw: RawTrigger,
+        plan: &Plan,
+    ) -> Recurrence {
         let run = plan.time.run;
         let from = raw.from.unwrap_or(Millis(2_000).min(Millis(run.0 / 4)));
         let until = raw.until.unwrap_or(run);
@@ -324,7 +337,7 @@ impl Validator<'_> {
             let help = "use a time after `from`, and not after [time] run";
             self.error(&format!("{path}.until"), message, help);
         }
-        if raw.every.is_some_and(|every| every.0 < 100) {
+        if raw.every.is_some_and(|every| every.0 < PERIOD_MS_MIN) {
             let message = "a period below 100ms is not supported";
             self.error(
                 &format!("{path}.every"),
@@ -332,20 +345,20 @@ impl Validator<'_> {
                 "use a longer period, such as every = \"10s\"",
             );
         }
-        let every = raw.every.filter(|every| every.0 >= 100);
-        let fits = match every {
+        let every = raw.every.filter(|every| every.0 >= PERIOD_MS_MIN);
+        let due_times = match every {
             Some(every) => until.0.saturating_sub(from.0).div_ceil(every.0),
             None => 1,
         };
-        if fits > COUNT_MAX.into() && raw.count.is_none() {
+        if due_times > COUNT_MAX.into() && raw.count.is_none() {
             let message = format!(
-                "{fits} injections until {until}, but at most {COUNT_MAX} are supported: \
+                "{due_times} injections until {until}, but at most {COUNT_MAX} are supported: \
                  the last ones are left out"
             );
             self.warn(&format!("{path}.every"), message, "use a longer period in `every`");
         }
-        let fits = u32::try_from(fits).unwrap_or(COUNT_MAX).clamp(1, COUNT_MAX);
-        let count = raw.count.unwrap_or(fits);
+        let most = u32::try_from(due_times).unwrap_or(COUNT_MAX).clamp(1, COUNT_MAX);
+        let count = raw.count.unwrap_or(most);
         if count == 0 {
             self.error(
                 &format!("{path}.count"),
@@ -359,9 +372,9 @@ impl Validator<'_> {
                 message,
                 "add the period, such as every = \"10s\"",
             );
-        } else if count > fits {
+        } else if count > most {
             let message = format!(
-                "`count` is {count}, but only {fits} injections fit between {from} and {until}"
+                "`count` is {count}, but only {most} injections fit between {from} and {until}"
             );
             self.warn(
                 &format!("{path}.count"),
@@ -371,6 +384,6 @@ impl Validator<'_> {
         }
         let jitter =
             raw.jitter.unwrap_or(Millis(every.map_or(0, |every| (every.0 / 10).min(1_000))));
-        Recurrence { from, every, until, count: count.clamp(1, fits), jitter }
+        Recurrence { from, every, until, count: count.clamp(1, most), jitter }
     }
 }

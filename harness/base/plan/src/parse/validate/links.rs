@@ -14,11 +14,23 @@ use model::fault::Role;
 /// The minimum time before a sender retransmits a lost segment (Linux: TCP_RTO_MIN).
 const STOP_DEFAULT: Millis = Millis(200);
 const PAUSE_DEFAULT: Millis = Millis(10);
+/// The shortest period of repeated resets.
 const AGAIN_MS_MIN: u64 = 50;
+/// With 100 % no data ever arrives: that is `half-open`.
+const LOSS_PERCENT_MAX: u8 = 90;
+/// The error for a fault on a controller's links that is not `hold-request` or `hold-response`.
 const ONLY_HOLDS: &str = "on links to controllers, the proxy only holds messages of their own APIs";
 
+/// The APIs of brokers to which a fault can apply.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Apis {
+    Any,
+    /// Those for which the proxy can create an error response.
+    Refusable,
+}
+
 impl Validator<'_> {
-    pub(super) fn link(
+    pub(super) fn read_link(
         &mut self,
         path: &str,
         name: FaultName,
@@ -26,12 +38,12 @@ impl Validator<'_> {
         plan: &Plan,
     ) -> Option<(Link, Peers)> {
         if let FaultName::HoldRequest | FaultName::HoldResponse = name {
-            return self.hold(path, name, raw, plan);
+            return self.read_hold(path, name, raw, plan);
         }
-        let peers = self.link_peers(path, name, raw, plan)?;
+        let peers = self.read_link_peers(path, name, raw, plan)?;
         let link = match name {
             FaultName::Delay => Link::Delay {
-                delay: self.required(path, raw.delay.take(), "delay", "delay = \"100ms\"")?,
+                delay: self.require(path, raw.delay.take(), "delay", "delay = \"100ms\"")?,
                 spread: raw.spread.take().unwrap_or_default(),
                 distribution: raw.distribution.take().unwrap_or_default(),
                 direction: raw.direction.take().unwrap_or_default(),
@@ -39,41 +51,46 @@ impl Validator<'_> {
             FaultName::Rate => {
                 let given = raw.bytes_per_second.take();
                 let help = "bytes_per_second = \"100KiB\"";
-                Link::Rate { bytes_per_second: self.bytes(path, "bytes_per_second", given, help)? }
+                Link::Rate {
+                    bytes_per_second: self.read_bytes(path, "bytes_per_second", given, help)?,
+                }
             }
-            FaultName::Reset => Link::Reset { again: self.again(path, raw.again.take()) },
+            FaultName::Reset => {
+                Link::Reset { again: self.read_reset_period(path, raw.again.take()) }
+            }
             FaultName::HalfOpen => Link::HalfOpen,
             FaultName::Slice => Link::Slice {
-                bytes: self.bytes(path, "bytes", raw.bytes.take(), "bytes = \"100B\"")?,
+                bytes: self.read_bytes(path, "bytes", raw.bytes.take(), "bytes = \"100B\"")?,
                 pause: raw.pause.take().unwrap_or(PAUSE_DEFAULT),
             },
             FaultName::LimitBytes => {
                 let given = raw.bytes.take();
-                Link::LimitBytes { bytes: self.bytes(path, "bytes", given, "bytes = \"1MiB\"")? }
+                Link::LimitBytes {
+                    bytes: self.read_bytes(path, "bytes", given, "bytes = \"1MiB\"")?,
+                }
             }
             FaultName::Loss => {
                 let percent = raw.percent.take();
-                let percent = self.required(path, percent, "percent", "percent = 5")?;
-                // With 100 % no data ever arrives: that is `half-open`.
-                let percent = self.percent(path, percent, 90)?;
+                let percent = self.require(path, percent, "percent", "percent = 5")?;
+                let percent = self.read_percent(path, percent, LOSS_PERCENT_MAX)?;
                 Link::Loss { percent, stop: raw.stop.take().unwrap_or(STOP_DEFAULT) }
             }
             FaultName::LoseResponse => {
-                let percent = self.percent(path, raw.percent.take().unwrap_or(100), 100);
-                Link::LoseResponse { api: self.api(path, raw, false)?, percent: percent? }
+                let percent = self.read_percent(path, raw.percent.take().unwrap_or(100), 100);
+                Link::LoseResponse { api: self.read_api(path, raw, Apis::Any)?, percent: percent? }
             }
             FaultName::DelayApi => Link::DelayApi {
-                api: self.api(path, raw, false)?,
-                delay: self.required(path, raw.delay.take(), "delay", "delay = \"2s\"")?,
+                api: self.read_api(path, raw, Apis::Any)?,
+                delay: self.require(path, raw.delay.take(), "delay", "delay = \"2s\"")?,
             },
             FaultName::StallRequest => Link::StallRequest {
-                api: self.api(path, raw, false)?,
-                pause: self.required(path, raw.pause.take(), "pause", "pause = \"500ms\"")?,
+                api: self.read_api(path, raw, Apis::Any)?,
+                pause: self.require(path, raw.pause.take(), "pause", "pause = \"500ms\"")?,
             },
             FaultName::FailApi => {
-                let percent = self.percent(path, raw.percent.take().unwrap_or(100), 100);
-                let api = self.api(path, raw, true)?;
-                Link::FailApi { api, error: self.error_code(path, raw)?, percent: percent? }
+                let percent = self.read_percent(path, raw.percent.take().unwrap_or(100), 100);
+                let api = self.read_api(path, raw, Apis::Refusable)?;
+                Link::FailApi { api, error: self.read_error_code(path, raw)?, percent: percent? }
             }
             _ => Link::StaleMetadata,
         };
@@ -81,15 +98,21 @@ impl Validator<'_> {
     }
 
     /// Rejects a fault without a required parameter. `help`: an example.
-    fn required<T>(&mut self, path: &str, given: Option<T>, key: &str, help: &str) -> Option<T> {
+    fn require<T>(&mut self, path: &str, given: Option<T>, key: &str, help: &str) -> Option<T> {
         if given.is_none() {
             self.error(path, format!("`{key}` is missing"), format!("add {help}"));
         }
         given
     }
 
-    fn bytes(&mut self, path: &str, key: &str, given: Option<Bytes>, help: &str) -> Option<Bytes> {
-        let bytes = self.required(path, given, key, help)?;
+    fn read_bytes(
+        &mut self,
+        path: &str,
+        key: &str,
+        given: Option<Bytes>,
+        help: &str,
+    ) -> Option<Bytes> {
+        let bytes = self.require(path, given, key, help)?;
         if bytes.0 == 0 {
             self.error(&format!("{path}.{key}"), format!("`{key}` is 0"), format!("use {help}"));
             return None;
@@ -97,7 +120,7 @@ impl Validator<'_> {
         Some(bytes)
     }
 
-    fn percent(&mut self, path: &str, percent: u64, most: u8) -> Option<u8> {
+    fn read_percent(&mut self, path: &str, percent: u64, most: u8) -> Option<u8> {
         let found = u8::try_from(percent).ok().filter(|percent| (1..=most).contains(percent));
         if found.is_none() {
             let message = format!("{percent} percent is out of range");
@@ -106,7 +129,7 @@ impl Validator<'_> {
         found
     }
 
-    fn again(&mut self, path: &str, again: Option<Millis>) -> Option<Millis> {
+    fn read_reset_period(&mut self, path: &str, again: Option<Millis>) -> Option<Millis> {
         if again.is_some_and(|again| again.0 < AGAIN_MS_MIN) {
             let help = format!("use {AGAIN_MS_MIN}ms or more");
             self.error(&format!("{path}.again"), "the period of resets is too short", help);
@@ -114,20 +137,20 @@ impl Validator<'_> {
         again
     }
 
-    /// `refusable`: the proxy must be able to create an error response for the API.
-    fn api(&mut self, path: &str, raw: &mut RawParameters, refusable: bool) -> Option<Api> {
+    /// Reads the parameter `api`; by default `produce`.
+    fn read_api(&mut self, path: &str, raw: &mut RawParameters, allowed: Apis) -> Option<Api> {
         let Some(name) = raw.api.take() else { return Some(Api::PRODUCE) };
         let path = format!("{path}.api");
-        let known: Vec<&str> = match refusable {
-            true => REFUSABLE.to_vec(),
-            false => APIS.iter().map(|api| api.name).collect(),
+        let known: Vec<&str> = match allowed {
+            Apis::Refusable => REFUSABLE.to_vec(),
+            Apis::Any => APIS.iter().map(|api| api.name).collect(),
         };
         match Api::named(&name) {
             Some(api) if api.is_of_controllers() => {
                 self.error(&path, ONLY_HOLDS, "use `hold-request` or `hold-response`");
                 None
             }
-            Some(api) if !refusable || api.is_refusable() => Some(api),
+            Some(api) if allowed == Apis::Any || api.is_refusable() => Some(api),
             Some(_) => {
                 let message =
                     format!("`{name}` has no response in which the proxy could return an error");
@@ -141,9 +164,9 @@ impl Validator<'_> {
         }
     }
 
-    fn error_code(&mut self, path: &str, raw: &mut RawParameters) -> Option<ErrorCode> {
+    fn read_error_code(&mut self, path: &str, raw: &mut RawParameters) -> Option<ErrorCode> {
         let example = "error = \"NOT_LEADER_OR_FOLLOWER\"";
-        let name = self.required(path, raw.error.take(), "error", example)?;
+        let name = self.require(path, raw.error.take(), "error", example)?;
         let found = ErrorCode::named(&name);
         if found.is_none() {
             let help = match did_you_mean(&name, ERRORS.iter().map(|error| error.name)) {
@@ -155,7 +178,7 @@ impl Validator<'_> {
         found
     }
 
-    pub(super) fn link_peers(
+    pub(super) fn read_link_peers(
         &mut self,
         path: &str,
         name: FaultName,
@@ -163,13 +186,13 @@ impl Validator<'_> {
         plan: &Plan,
     ) -> Option<Peers> {
         if self.is_of_workers() {
-            return self.worker_peers(path, raw);
+            return self.read_worker_peers(path, raw);
         }
         let help = "peers = \"clients\", \"brokers\", \"all\" or a role such as \"leader\"";
         let path_of_peers = format!("{path}.peers");
         match raw.peers.take().as_deref() {
             None if name.is_on_messages() => Some(Peers::Clients),
-            None => self.required(path, None, "peers", help),
+            None => self.require(path, None, "peers", help),
             Some("clients") => Some(Peers::Clients),
             Some(_) if name == FaultName::StaleMetadata => {
                 let message = "only clients receive stale metadata";
@@ -187,15 +210,15 @@ impl Validator<'_> {
                 None
             }
             Some(role) => {
-                let role = self.role(&path_of_peers, role, plan)?;
-                self.has_links(&path_of_peers, &role, plan).then_some(Peers::Role(role))
+                let role = self.read_role(&path_of_peers, role, plan)?;
+                self.require_links(&path_of_peers, &role, plan).then_some(Peers::Role(role))
             }
         }
     }
 
-    /// Rejects controllers, which have no listener of a broker. Returns whether the role is
-    /// accepted.
-    pub(super) fn has_links(&mut self, path: &str, role: &Role, plan: &Plan) -> bool {
+    /// Rejects dedicated controllers, which have no listener of a broker. Returns whether the role
+    /// is accepted.
+    pub(super) fn require_links(&mut self, path: &str, role: &Role, plan: &Plan) -> bool {
         let is_controller = is_dedicated_controller(role, plan);
         if is_controller {
             self.error(

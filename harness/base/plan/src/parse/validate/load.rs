@@ -8,27 +8,37 @@ use crate::units::{Millis, Rate};
 const PATH: &str = "workload.topics";
 
 impl Validator<'_> {
-    pub(super) fn bursts(
+    /// Reads `burst` and `idle`. If neither is given, or `idle` is 0, the load has no bursts.
+    pub(super) fn read_bursts(
         &mut self,
         burst: Option<Millis>,
         idle: Option<Millis>,
         rate: Rate,
     ) -> Option<Bursts> {
-        let help = "use both, such as burst = \"500ms\" and idle = \"2s\"";
-        match (burst, idle) {
-            (None, None) | (_, Some(Millis(0))) => {}
-            (Some(Millis(0)), _) => self.error("workload.burst", "`burst` is 0", help),
-            (None, Some(_)) => self.error("workload.idle", "`burst` is missing", help),
-            (Some(_), None) => self.error("workload.burst", "`idle` is missing", help),
-            _ if rate.per_second.is_none() => {
-                self.error("workload.burst", "bursts need a limited `rate`", "set one: \"5000/s\"");
-            }
-            (Some(burst), Some(idle)) => return Some(Bursts { burst, idle }),
+        if (burst.is_none() && idle.is_none()) || idle == Some(Millis(0)) {
+            return None;
         }
-        None
+        let help = "use both, such as burst = \"500ms\" and idle = \"2s\"";
+        let Some(burst) = burst else {
+            self.error("workload.idle", "`burst` is missing", help);
+            return None;
+        };
+        if burst == Millis(0) {
+            self.error("workload.burst", "`burst` is 0", help);
+            return None;
+        }
+        let Some(idle) = idle else {
+            self.error("workload.burst", "`idle` is missing", help);
+            return None;
+        };
+        if rate.per_second.is_none() {
+            self.error("workload.burst", "bursts need a limited `rate`", "set one: \"5000/s\"");
+            return None;
+        }
+        Some(Bursts { burst, idle })
     }
 
-    pub(super) fn idle_times(&mut self, plan: &Plan) {
+    pub(super) fn check_idle_times(&mut self, plan: &Plan) {
         let Some(Bursts { idle, .. }) = plan.workload.bursts else { return };
         if !plan.objectives.is_empty() {
             let message = "an outage in an idle time is not measured, so no objective can be met";
@@ -41,18 +51,18 @@ impl Validator<'_> {
         }
     }
 
-    pub(super) fn several_topics(&mut self, plan: &Plan) {
+    pub(super) fn check_several_topics(&mut self, plan: &Plan) {
         let (workload, topics) = (&plan.workload, u64::from(plan.workload.topics));
-        self.within(PATH, topics, "topics", &ranges::TOPICS);
+        self.check_range(PATH, topics, "topics", &ranges::TOPICS);
         if !(2..=ranges::TOPICS.most).contains(&topics) {
             return;
         }
         let partitions = topics * u64::from(plan.topic.partitions);
-        self.within(PATH, partitions, "partitions of all topics", &ranges::PARTITIONS);
+        self.check_range(PATH, partitions, "partitions of all topics", &ranges::PARTITIONS);
         match workload.name.consumers() {
             Consumers::Assigned => {
                 let readers = topics * u64::from(workload.consumers);
-                self.within(PATH, readers, "consumers of all topics", &ranges::CONSUMERS);
+                self.check_range(PATH, readers, "consumers of all topics", &ranges::CONSUMERS);
             }
             Consumers::Group => {}
             _ => self.error(

@@ -4,6 +4,7 @@ use super::{Validator, as_text};
 use crate::fault::{CutMechanism, FaultName};
 use crate::parse::raw::{RawDrill, RawMirror, RawPlan, RawTarget};
 use crate::plan::*;
+use crate::problem::Problem;
 use crate::units::{Bytes, Millis};
 
 const WORKERS_MAX: u32 = 9;
@@ -15,7 +16,7 @@ const EXTERNAL_CATCH_UP_DEFAULT: Millis = Millis(22 * 60_000);
 
 impl Validator<'_> {
     /// Rejects `cluster` where it has no meaning.
-    pub(super) fn cluster_keys(&mut self, raw: &RawPlan) {
+    pub(super) fn check_cluster_keys(&mut self, raw: &RawPlan) {
         let faults = raw.fault.iter().enumerate().map(|(at, fault)| ("fault", at, fault.cluster));
         let recipes =
             raw.recipe.iter().enumerate().map(|(at, recipe)| ("recipe", at, recipe.cluster));
@@ -37,17 +38,18 @@ impl Validator<'_> {
     }
 
     /// The plan of cluster A, with its mirror.
-    pub(super) fn mirrored_plan(&mut self, raw: RawPlan, mut given: RawMirror) -> Plan {
-        let mut a = self.site(raw.clone());
+    pub(super) fn read_mirrored_plan(&mut self, raw: RawPlan, mut given: RawMirror) -> Plan {
+        let mut a = self.read_site(raw.clone());
         let raw_b = self.raw_of_b(&raw, given.target.take(), &a);
         let target_b = raw_b.target.clone();
-        let mut b = self.within_cluster(ClusterName::B, &target_b, |inner| inner.site(raw_b));
+        let mut b =
+            self.read_other_cluster(ClusterName::B, &target_b, |inner| inner.read_site(raw_b));
         self.share_prefix(&mut a.target, &mut b.target);
-        let maker = self.maker(&mut given);
+        let maker = self.read_maker(&mut given);
         let workers = maker.as_ref().map(|maker| maker.workers);
         let workers_plan =
-            self.within_cluster(ClusterName::Mirror, &RawTarget::default(), |inner| {
-                inner.plan_of_workers(raw, workers, &a)
+            self.read_other_cluster(ClusterName::Mirror, &RawTarget::default(), |inner| {
+                inner.read_plan_of_workers(raw, workers, &a)
             });
         let catch_up = if maker.is_some() { CATCH_UP_DEFAULT } else { EXTERNAL_CATCH_UP_DEFAULT };
         let mirror = Mirror {
@@ -62,19 +64,19 @@ impl Validator<'_> {
             catch_up: given.catch_up.unwrap_or(catch_up),
             group_lag: given.group_lag.unwrap_or(GROUP_LAG_DEFAULT),
             maker,
-            drill: given.drill.map(|drill| self.drill(drill, a.time.run)),
+            drill: given.drill.map(|drill| self.read_drill(drill, a.time.run)),
             b: Box::new(b),
             of_workers: Box::new(workers_plan),
         };
-        self.mirror_settings(&mirror);
-        self.two_clusters(&a.target, &mirror);
+        self.check_mirror_settings(&mirror);
+        self.check_two_clusters(&a.target, &mirror);
         a.mirror = Some(mirror);
         a
     }
 
     /// Checks the part of the plan for another cluster than A. Shared tables are checked again, but
     /// their problems are reported once.
-    fn within_cluster(
+    fn read_other_cluster(
         &mut self,
         cluster: ClusterName,
         target: &RawTarget,
@@ -82,24 +84,12 @@ impl Validator<'_> {
     ) -> Plan {
         let mut inner = Validator { cluster, ..Validator::new(target, self.locator) };
         let plan = check(&mut inner);
-        for (all, found) in
-            [(&mut self.problems, inner.problems), (&mut self.warnings, inner.warnings)]
-        {
-            for mut problem in found {
-                if all.contains(&problem) {
-                    continue;
-                }
-                if cluster == ClusterName::B {
-                    let rename = |text: &str| text.replace("[target", "[mirror.target");
-                    problem.message = format!("cluster B: {}", rename(&problem.message));
-                    problem.help = problem.help.as_deref().map(rename);
-                }
-                all.push(problem);
-            }
-        }
+        merge_problems(&mut self.problems, inner.problems, cluster);
+        merge_problems(&mut self.warnings, inner.warnings, cluster);
         plan
     }
 
+    /// The keys of cluster B's plan: those of A, with `[mirror.target]` and a topic of its own.
     fn raw_of_b(&mut self, raw: &RawPlan, target: Option<RawTarget>, a: &Plan) -> RawPlan {
         let mut b = RawPlan { application: Default::default(), ..raw.clone() };
         if let Some(target) = target {
@@ -109,14 +99,15 @@ impl Validator<'_> {
             self.error("mirror", "cluster A is external, and cluster B is missing", help);
             b.target = RawTarget::default();
         }
-        // With identity naming, the copy of A's topic has its name.
+        // B's topic needs another name: with identity naming, the copy of A's topic has A's name.
         b.topic.name = Some(format!("{}-on-b", a.topic.name));
         b.topic.replicas.clear();
         b.matrix.clear();
         b
     }
 
-    fn site(&mut self, mut raw: RawPlan) -> Plan {
+    /// Reads the plan of cluster A or B, and rejects what a mirror does not support.
+    fn read_site(&mut self, mut raw: RawPlan) -> Plan {
         if raw.target.kind != Some(TargetKind::External) {
             let cuts = *raw.target.cuts.get_or_insert(CutMechanism::Proxy);
             if cuts != CutMechanism::Proxy {
@@ -126,7 +117,7 @@ impl Validator<'_> {
             // A printed plan has the prefix that a local cluster got from the other one.
             raw.target.prefix = None;
         }
-        let plan = self.plan(raw);
+        let plan = self.read_plan(raw);
         for name in [FaultName::AddPartitions, FaultName::DeleteAndRecreateTopic] {
             if plan.faults().any(|fault| fault.name() == name) {
                 let message = format!("the checks of a mirror do not support the fault `{name}`");
@@ -141,7 +132,8 @@ impl Validator<'_> {
         plan
     }
 
-    /// Groups and the drill's topic have the same names on both clusters.
+    /// Gives a local cluster the prefix of the other one, and rejects external ones whose prefixes
+    /// differ: groups and the drill's topic have the same names on both clusters.
     fn share_prefix(&mut self, a: &mut Target, b: &mut Target) {
         if a.kind != TargetKind::External {
             a.prefix.clone_from(&b.prefix);
@@ -156,7 +148,7 @@ impl Validator<'_> {
         }
     }
 
-    fn maker(&mut self, raw: &mut RawMirror) -> Option<MirrorMaker> {
+    fn read_maker(&mut self, raw: &mut RawMirror) -> Option<MirrorMaker> {
         if raw.kind == MirrorKind::External {
             // `workers` and `heap` are ignored, so that the shipped plans apply.
             let keys = [
@@ -199,7 +191,7 @@ impl Validator<'_> {
         })
     }
 
-    fn drill(&mut self, raw: RawDrill, run: Millis) -> Drill {
+    fn read_drill(&mut self, raw: RawDrill, run: Millis) -> Drill {
         let at = raw.at.unwrap_or(Millis(run.0 / 2));
         if at >= run {
             let message = format!("the drill at {at} is not within the fault phase of {run}");
@@ -213,7 +205,7 @@ impl Validator<'_> {
         }
     }
 
-    fn mirror_settings(&mut self, mirror: &Mirror) {
+    fn check_mirror_settings(&mut self, mirror: &Mirror) {
         let consists_of = |text: &str, signs: &str| {
             !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
         };
@@ -231,8 +223,9 @@ impl Validator<'_> {
         }
     }
 
-    /// Other addresses of the same cluster are found by its id, when the run begins.
-    fn two_clusters(&mut self, a: &Target, mirror: &Mirror) {
+    /// Rejects clusters with a common address, and a user's mirror with a local cluster. One
+    /// cluster under two addresses is detected by its id when the run begins.
+    fn check_two_clusters(&mut self, a: &Target, mirror: &Mirror) {
         let b = &mirror.b.target;
         if let Some(address) = a.bootstrap.iter().find(|address| b.bootstrap.contains(address)) {
             let message = format!("A and B are the same cluster: both have the address {address}");
@@ -247,8 +240,24 @@ impl Validator<'_> {
     }
 }
 
-/// A property of MirrorMaker may have the prefixes of a cluster and of a client.
+/// Adds the problems of a cluster that are not in `all` yet. Those of B are reworded to name it.
+fn merge_problems(all: &mut Vec<Problem>, found: Vec<Problem>, cluster: ClusterName) {
+    for mut problem in found {
+        if all.contains(&problem) {
+            continue;
+        }
+        if cluster == ClusterName::B {
+            let rename = |text: &str| text.replace("[target", "[mirror.target");
+            problem.message = format!("cluster B: {}", rename(&problem.message));
+            problem.help = problem.help.as_deref().map(rename);
+        }
+        all.push(problem);
+    }
+}
+
+/// Whether a property of MirrorMaker is a secret. Every suffix of its name is tested, because the
+/// name may have the prefixes of a cluster and of a client.
 fn is_secret(name: &str) -> bool {
     let mut suffixes = name.match_indices('.').map(|(at, _)| &name[at + 1..]).chain([name]);
-    suffixes.any(|name| name == "sasl.jaas.config" || crate::external::is_secret(name))
+    suffixes.any(|suffix| suffix == "sasl.jaas.config" || crate::external::is_secret(suffix))
 }

@@ -19,7 +19,7 @@ impl Trigger for Recurrence {
             let message = "`weight` is only for entries of a [[mix]]";
             validator.error(&format!("{path}.weight"), message, "remove it");
         }
-        validator.recurrence(path, raw, plan)
+        validator.read_recurrence(path, raw, plan)
     }
 }
 
@@ -43,7 +43,7 @@ impl Trigger for Weight {
 }
 
 impl Validator<'_> {
-    pub(super) fn mix(&mut self, path: &str, raw: RawMix, plan: &Plan) -> Option<Mix> {
+    pub(super) fn read_mix(&mut self, path: &str, raw: RawMix, plan: &Plan) -> Option<Mix> {
         let before = self.problems.len();
         let weights = raw.fault.iter().map(|fault| fault.weight);
         let weights: Vec<Option<u32>> =
@@ -62,14 +62,16 @@ impl Validator<'_> {
             jitter: raw.jitter,
             weight: None,
         };
-        let recurrence = self.recurrence(path, times, plan);
+        let recurrence = self.read_recurrence(path, times, plan);
         let faults = raw.fault.into_iter().enumerate();
         let faults = faults
-            .filter_map(|(at, fault)| self.fault(&format!("{path}.fault.{at}"), fault, plan))
+            .filter_map(|(at, fault)| self.read_fault(&format!("{path}.fault.{at}"), fault, plan))
             .collect();
         let recipes = raw.recipe.into_iter().enumerate();
         let recipes = recipes
-            .filter_map(|(at, recipe)| self.recipe(&format!("{path}.recipe.{at}"), recipe, plan))
+            .filter_map(|(at, recipe)| {
+                self.read_recipe(&format!("{path}.recipe.{at}"), recipe, plan)
+            })
             .collect();
         let mix = Mix { recurrence, none: raw.none.unwrap_or(1), faults, recipes };
         (self.problems.len() == before).then_some(mix)

@@ -1,8 +1,11 @@
 //! Builds a [`Fault`] from the keys of a plan: its parameters, its target and its peers.
+//!
+//! Each parameter is taken out of [`RawParameters`] when it is read, so one that remains does not
+//! belong to the fault. Errors are recorded in the [`Validator`].
 
-use super::Validator;
 use super::external::larger_cluster;
-use super::readers::Row;
+use super::readers::FaultOrFamily;
+use super::{CONTROLLER_PREFIX, Validator};
 use crate::fault::shape::{Racks, Shape};
 use crate::fault::voter::VoterFault;
 use crate::fault::{Cut, Fault, FaultName, Resource};
@@ -11,6 +14,10 @@ use crate::plan::*;
 use crate::problem::{did_you_mean, suggest};
 use model::fault::Role;
 use std::collections::BTreeSet;
+
+/// Stands in for a split by racks while the nodes and racks of an external cluster are unknown. The
+/// plan is loaded again when they are known.
+const PLACEHOLDER_SHAPE: Shape = Shape::Halves;
 
 /// A fault with its target role and its peers.
 pub(super) struct ResolvedFault {
@@ -31,64 +38,76 @@ impl Validator<'_> {
     ) -> Option<ResolvedFault> {
         let before = self.problems.len();
         let raw = &mut raw;
-        if self.is_of_workers() && !self.applies_to_workers(path, name) {
+        if self.is_of_workers() && !self.require_worker_fault(path, name) {
             return None;
         }
-        let mut peers = match name {
+        let cut_peers = match name {
             FaultName::Cut | FaultName::Flap | FaultName::Isolate if self.is_of_workers() => {
-                self.worker_peers(path, raw)
+                self.read_worker_peers(path, raw)
             }
-            FaultName::Cut | FaultName::Flap => self.peers(path, raw, plan),
+            FaultName::Cut | FaultName::Flap => self.read_cut_peers(path, raw, plan),
             _ => None,
         };
-        let fault = match self.read_row(path, name, raw, plan)? {
-            Row::Complete(fault) => fault,
-            Row::Cut => Fault::Cut(Cut {
-                direction: raw.direction.take().unwrap_or_default(),
-                how: raw.how.take().unwrap_or_default(),
-                connections: raw.connections.take().unwrap_or_default(),
-            }),
-            Row::Link => {
-                let (link, other_side) = self.link(path, name, raw, plan)?;
-                peers = Some(other_side);
-                Fault::Link(link)
+        // A family is a group of faults that share a variant of `Fault`, such as all on links.
+        let (fault, peers) = match self.read_catalogue_parameters(path, name, raw, plan)? {
+            FaultOrFamily::Complete(fault) => (fault, cut_peers),
+            FaultOrFamily::Cut => {
+                let cut = Cut {
+                    direction: raw.direction.take().unwrap_or_default(),
+                    how: raw.how.take().unwrap_or_default(),
+                    connections: raw.connections.take().unwrap_or_default(),
+                };
+                (Fault::Cut(cut), cut_peers)
             }
-            Row::Clock => Fault::Clock(self.clock_fault(path, name, raw)?),
-            Row::Topic => Fault::Topic(self.topic_fault(path, name, raw, plan)?),
-            Row::Store => Fault::Store(self.store_fault(path, name, raw, plan)),
-            Row::Voter if name == FaultName::AddVoter => Fault::Voter(VoterFault::Add),
-            Row::Voter => Fault::Voter(VoterFault::Remove),
-            Row::Client => Fault::Client(self.client_fault(path, name, raw, plan)?),
+            FaultOrFamily::Link => {
+                let (link, link_peers) = self.read_link(path, name, raw, plan)?;
+                (Fault::Link(link), Some(link_peers))
+            }
+            FaultOrFamily::Clock => (Fault::Clock(self.read_clock_fault(path, name, raw)?), None),
+            FaultOrFamily::Topic => {
+                (Fault::Topic(self.read_topic_fault(path, name, raw, plan)?), None)
+            }
+            FaultOrFamily::Store => {
+                (Fault::Store(self.read_store_fault(path, name, raw, plan)), None)
+            }
+            FaultOrFamily::Voter if name == FaultName::AddVoter => {
+                (Fault::Voter(VoterFault::Add), None)
+            }
+            FaultOrFamily::Voter => (Fault::Voter(VoterFault::Remove), None),
+            FaultOrFamily::Client => {
+                (Fault::Client(self.read_client_fault(path, name, raw, plan)?), None)
+            }
         };
         assert_eq!(fault.name(), name, "the family of a fault must read it");
-        if let Some(stray) = raw.stray() {
-            let keys: Vec<&str> = parameter_keys(fault).collect();
-            let help = match keys.is_empty() {
-                true => format!("remove `{stray}`"),
-                false => format!("use only {}", keys.join(", ")),
-            };
-            self.error(
-                &format!("{path}.{stray}"),
-                format!("`{stray}` is not a parameter of `{name}`"),
-                help,
-            );
-        }
-        let on = self.target_role(path, fault, on, plan)?;
-        let is_on_controllers = fault.held_api().is_some_and(|api| api.is_of_controllers());
-        if fault.resource() == Resource::Links && !is_on_controllers {
-            self.has_links(&format!("{path}.on"), &on, plan);
+        self.reject_stray_parameter(path, fault, raw);
+        let on = self.read_target_role(path, fault, on, plan)?;
+        let holds_controller_api = fault.held_api().is_some_and(|api| api.is_of_controllers());
+        if fault.resource() == Resource::Links && !holds_controller_api {
+            self.require_links(&format!("{path}.on"), &on, plan);
         }
         if fault.resource() == Resource::Clock {
-            self.reports_time(&format!("{path}.on"), &on, plan);
+            self.require_reported_time(&format!("{path}.on"), &on, plan);
         }
         if matches!(fault, Fault::Client(_)) {
-            self.has_clients(&format!("{path}.on"), &on, plan);
+            self.require_client_listener(&format!("{path}.on"), &on, plan);
         }
         (self.problems.len() == before).then_some(ResolvedFault { fault, on, peers })
     }
 
-    /// The target of the fault.
-    fn target_role(
+    /// Rejects a parameter that is left in `raw` after the fault has taken its own.
+    fn reject_stray_parameter(&mut self, path: &str, fault: Fault, raw: &RawParameters) {
+        let Some(stray) = raw.stray() else { return };
+        let keys: Vec<&str> = parameter_keys(fault).collect();
+        let help = match keys.is_empty() {
+            true => format!("remove `{stray}`"),
+            false => format!("use only {}", keys.join(", ")),
+        };
+        let message = format!("`{stray}` is not a parameter of `{fault}`");
+        self.error(&format!("{path}.{stray}"), message, help);
+    }
+
+    /// Reads the key `on`: the target of the fault.
+    fn read_target_role(
         &mut self,
         path: &str,
         fault: Fault,
@@ -105,13 +124,13 @@ impl Validator<'_> {
                 );
                 None
             }
-            (Fault::Topic(fault), on) => self.topic_target(path, fault, on),
-            (Fault::Store(fault), on) => Some(self.store_target(path, fault, on)),
-            (Fault::Voter(fault), on) => self.voter_target(path, fault, on, plan),
+            (Fault::Topic(fault), on) => self.read_topic_target(path, fault, on),
+            (Fault::Store(fault), on) => Some(self.read_store_target(path, fault, on)),
+            (Fault::Voter(fault), on) => self.read_voter_target(path, fault, on, plan),
             (Fault::Client(fault), on) if fault.targets_clients() => {
-                self.client_target(path, fault, on, plan)
+                self.read_client_target(path, fault, on, plan)
             }
-            (_, Some(on)) => self.role(&format!("{path}.on"), on, plan),
+            (_, Some(on)) => self.read_role(&format!("{path}.on"), on, plan),
             (_, None) => {
                 let role = if self.is_of_workers() { "one" } else { "leader" };
                 self.error(
@@ -126,7 +145,7 @@ impl Validator<'_> {
 
     /// The one of `roles` that `on` names, by default the first. `subject`: what the fault targets
     /// instead of nodes.
-    pub(super) fn role_among(
+    pub(super) fn read_role_among(
         &mut self,
         path: &str,
         name: FaultName,
@@ -146,7 +165,13 @@ impl Validator<'_> {
         found
     }
 
-    fn peers(&mut self, path: &str, raw: &mut RawParameters, plan: &Plan) -> Option<Peers> {
+    /// Reads the peers of a cut: one of [`Peers::WORDS`], a role, or the name of a node.
+    fn read_cut_peers(
+        &mut self,
+        path: &str,
+        raw: &mut RawParameters,
+        plan: &Plan,
+    ) -> Option<Peers> {
         let Some(text) = raw.peers.take() else {
             let help = "add the nodes or clients to cut off, such as peers = \"followers\"";
             self.error(path, "`peers` is missing", help);
@@ -163,16 +188,17 @@ impl Validator<'_> {
             return Some(peers.clone());
         }
         let words = Peers::WORDS.iter().map(|(word, _, _)| *word);
-        let known = ROLES.iter().any(|(role, _, _)| *role == text);
-        if !known && let Some(meant) = did_you_mean(&text, words) {
+        let is_role = ROLES.iter().any(|(role, _, _)| *role == text);
+        if !is_role && let Some(meant) = did_you_mean(&text, words) {
             let message = format!("unknown peers `{text}`");
             self.error(&format!("{path}.peers"), message, format!("did you mean `{meant}`?"));
             return None;
         }
-        self.role(&format!("{path}.peers"), &text, plan).map(Peers::Role)
+        self.read_role(&format!("{path}.peers"), &text, plan).map(Peers::Role)
     }
 
-    pub(super) fn shape(
+    /// Reads the parameters `shape` and `racks` of a split.
+    pub(super) fn read_shape(
         &mut self,
         path: &str,
         word: Option<String>,
@@ -184,29 +210,8 @@ impl Validator<'_> {
             Some("halves") => Shape::Halves,
             Some("bridge") => Shape::Bridge,
             Some("majorities-ring") => Shape::MajoritiesRing,
-            Some("racks") => {
-                let help = "add racks = [[\"n1\"], [\"n2\", \"n3\"]], with every node in one rack";
-                match (&racks, &plan.target.racks) {
-                    // The plan is checked again with the nodes and racks of its cluster.
-                    _ if !self.knows_cluster => return Some(Shape::Halves),
-                    (Some(lists), _) | (None, Some(lists)) => {
-                        let nodes = node_names(&plan.target);
-                        let has_other_ids =
-                            lists.iter().flatten().any(|node| !nodes.contains(node));
-                        if has_other_ids && plan.target.kind == crate::TargetKind::External {
-                            let message =
-                                "a split by racks needs node ids from 1 to the number of nodes";
-                            self.error(path, message, "use `isolate` with on = \"rack\"");
-                            return None;
-                        }
-                        Shape::Racks(self.racks(&path_of("racks"), lists, &nodes)?)
-                    }
-                    (None, None) => {
-                        self.error(path, "`racks` is missing", help);
-                        return None;
-                    }
-                }
-            }
+            Some("racks") if !self.knows_cluster => return Some(PLACEHOLDER_SHAPE),
+            Some("racks") => Shape::Racks(self.read_split_racks(path, racks.as_deref(), plan)?),
             Some(other) => {
                 let help = suggest(other, &Shape::NAMES);
                 self.error(&path_of("shape"), format!("unknown shape `{other}`"), help);
@@ -236,8 +241,30 @@ impl Validator<'_> {
         Some(shape)
     }
 
+    /// Reads the racks that a split separates: the fault's own, or by default the target's.
+    fn read_split_racks(
+        &mut self,
+        path: &str,
+        given: Option<&[Vec<String>]>,
+        plan: &Plan,
+    ) -> Option<Racks> {
+        let Some(lists) = given.or(plan.target.racks.as_deref()) else {
+            let help = "add racks = [[\"n1\"], [\"n2\", \"n3\"]], with every node in one rack";
+            self.error(path, "`racks` is missing", help);
+            return None;
+        };
+        let nodes = node_names(&plan.target);
+        let has_other_ids = lists.iter().flatten().any(|node| !nodes.contains(node));
+        if has_other_ids && plan.target.kind == TargetKind::External {
+            let message = "a split by racks needs node ids from 1 to the number of nodes";
+            self.error(path, message, "use `isolate` with on = \"rack\"");
+            return None;
+        }
+        self.read_racks(&format!("{path}.racks"), lists, &nodes)
+    }
+
     /// Checks that every node is in exactly one of at least two racks.
-    pub(super) fn racks(
+    pub(super) fn read_racks(
         &mut self,
         path: &str,
         lists: &[Vec<String>],
@@ -266,7 +293,7 @@ impl Validator<'_> {
 
     /// Rejects splits that may damage more nodes than the limits allow. A split damages all nodes
     /// outside of the largest side, and the sides are drawn at random.
-    pub(super) fn split_within_limits(&mut self, path: &str, shape: Shape, plan: &Plan) {
+    pub(super) fn check_split_damage(&mut self, path: &str, shape: Shape, plan: &Plan) {
         // The size of an external cluster is known only after it was asked.
         if !self.knows_cluster {
             return;
@@ -276,16 +303,16 @@ impl Validator<'_> {
             (plan.target.nodes as usize, "brokers"),
             (plan.controller_count() as usize, "controllers"),
         ];
-        for (among, what) in groups {
-            let hit = damages.min(among);
-            let allowed = plan.limits.damaged.among(among);
-            if hit > allowed {
+        for (total, kind) in groups {
+            let damaged = damages.min(total);
+            let allowed = plan.limits.damaged.among(total);
+            if damaged > allowed {
                 let message = format!(
-                    "`{}` may damage {hit} of {among} {what} at the same time, \
+                    "`{}` may damage {damaged} of {total} {kind} at the same time, \
                      but the limit is {allowed}",
                     shape.as_str()
                 );
-                self.error(path, message, format!("allow it with [limits] damaged = {hit}"));
+                self.error(path, message, format!("allow it with [limits] damaged = {damaged}"));
                 return;
             }
         }
@@ -299,16 +326,16 @@ pub(super) fn is_dedicated_controller(role: &Role, plan: &Plan) -> bool {
             plan.target.controllers != Controllers::Combined
         }
         Role::ControllerObserver => true,
-        Role::Node(name) => name.starts_with('c'),
+        Role::Node(name) => name.starts_with(CONTROLLER_PREFIX),
         _ => false,
     }
 }
 
 /// The keys of a fault's parameters.
 fn parameter_keys(fault: Fault) -> impl Iterator<Item = &'static str> {
-    let named = matches!(fault, Fault::Cut(_) | Fault::Flap { .. } | Fault::Link(_));
+    let has_peers = matches!(fault, Fault::Cut(_) | Fault::Flap { .. } | Fault::Link(_));
     let own = fault.parameters().into_iter().map(|(key, _)| key);
-    named.then_some("peers").into_iter().chain(own)
+    has_peers.then_some("peers").into_iter().chain(own)
 }
 
 /// The names of all nodes of the cluster.

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 const RECORD_DEFAULT: &str = r#"{"id":"{id}","key":"{key}"}"#;
 const RATE_DEFAULT: u64 = 20;
-/// A key has one record in flight, so no input reaches much more.
+/// Each record key has only one record in flight, so no kind of input reaches a much higher rate.
 const RATE_MAX: u64 = 2_000;
 const INSTANCES_MAX: u32 = 16;
 /// Twice the 45 s for which a group keeps the partitions of a killed member by default.
@@ -22,11 +22,11 @@ const GRACE_DEFAULT: Millis = Millis(30_000);
 
 impl RawPlan {
     /// Adds the recipe that `program.long_outage` stands for.
-    pub(super) fn need_long_outage(&mut self) {
+    pub(super) fn add_long_outage(&mut self) {
         let Some(length) = self.program.as_ref().and_then(|program| program.long_outage) else {
             return;
         };
-        // With these replicas, clients reach a leader, and wait for it until they time out.
+        // Only the followers are killed, so clients reach a leader, and wait until they time out.
         let recipe = format!(
             r#"name = "long-outage"
             about = "too few replicas, for longer than the timeouts of clients"
@@ -43,14 +43,14 @@ impl RawPlan {
 }
 
 impl Validator<'_> {
-    pub(super) fn program(
+    pub(super) fn read_program(
         &mut self,
         mut raw: RawProgram,
         target: &Target,
         topic: &Topic,
     ) -> Option<Program> {
-        self.target_of_program(target);
-        let input = self.input(&mut raw);
+        self.check_target_of_program(target);
+        let input = self.read_input(&mut raw);
         if raw.output.is_empty() && raw.output_command.is_none() {
             let help = "name a topic with --output (the key `output`), or a command that lists a \
                         sink with --output-command (`output_command`)";
@@ -78,11 +78,11 @@ impl Validator<'_> {
             ordered: raw.ordered,
             patience: raw.patience.unwrap_or(PATIENCE_DEFAULT),
         };
-        self.numbers_of_program(&program);
-        self.templates(&program);
+        self.check_numbers_of_program(&program);
+        self.check_templates(&program);
         let mut names = BTreeSet::from([topic.name.as_str()]);
         for name in program.all_topics() {
-            self.topic_name("program", name);
+            self.check_topic_name("program", name);
             if !names.insert(name) {
                 let help = "give the input, each output and [topic] names of their own";
                 self.error("program", format!("the topic `{name}` is named twice"), help);
@@ -91,7 +91,7 @@ impl Validator<'_> {
         Some(program)
     }
 
-    fn target_of_program(&mut self, target: &Target) {
+    fn check_target_of_program(&mut self, target: &Target) {
         if target.kind == TargetKind::External {
             let message = "a program is tested only on a cluster that highwater starts";
             self.error("target", message, "use bundled brokers, or --kafka VERSION");
@@ -101,7 +101,7 @@ impl Validator<'_> {
         }
     }
 
-    fn input(&mut self, raw: &mut RawProgram) -> Option<Input> {
+    fn read_input(&mut self, raw: &mut RawProgram) -> Option<Input> {
         let given = [
             raw.input.take().map(Input::Topic),
             raw.input_file.take().map(Input::File),
@@ -118,7 +118,7 @@ impl Validator<'_> {
         given.pop()
     }
 
-    fn numbers_of_program(&mut self, program: &Program) {
+    fn check_numbers_of_program(&mut self, program: &Program) {
         if !(1..=INSTANCES_MAX).contains(&program.instances) {
             let message = format!("{} instances are out of range", program.instances);
             self.error("program.instances", message, format!("use 1 to {INSTANCES_MAX}"));
@@ -133,7 +133,7 @@ impl Validator<'_> {
         }
     }
 
-    fn templates(&mut self, program: &Program) {
+    fn check_templates(&mut self, program: &Program) {
         if !program.record.contains("{id}") {
             let help = format!("put {{id}} where the program keeps it, as in {RECORD_DEFAULT}");
             self.error("program.record", "the template of a record has no {id}", help);
@@ -159,8 +159,8 @@ impl Validator<'_> {
         }
     }
 
-    /// `None`: it is no fault on the program.
-    pub(super) fn interruption(
+    /// Reads a fault on an instance of the program. `None`: `name` is another kind of fault.
+    pub(super) fn read_interruption(
         &mut self,
         path: &str,
         name: FaultName,

@@ -74,7 +74,7 @@ pub(super) fn settle_min_of_group(target: &Target, workload: &Workload) -> Milli
 
 impl Validator<'_> {
     /// Rejects a number outside of its range. `what`: what is counted, in the plural.
-    pub(super) fn within(&mut self, path: &str, value: u64, what: &str, range: &Range) {
+    pub(super) fn check_range(&mut self, path: &str, value: u64, what: &str, range: &Range) {
         let Range { least, most, because } = range;
         if !(*least..=*most).contains(&value) {
             let help = format!("use {least} to {most}: {because}");

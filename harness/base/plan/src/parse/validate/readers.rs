@@ -1,4 +1,5 @@
-//! The readers that the catalogue names for parameters. Each applies a default and a range.
+//! Reads the parameters that the catalogue lists for a fault. For `bits: u32 = number(1, 10_000)`
+//! there, it calls the reader `Parameter::number`, which applies that default and that maximum.
 //!
 //! After an error a reader returns a substitute, so that the other parameters are checked too, or
 //! `None` if there is none.
@@ -14,55 +15,59 @@ use std::fmt::Display;
 
 /// The nemesis switches periodic faults on and off in ticks of about 10 ms.
 const DUTY_CYCLE_MS_MIN: u64 = 50;
+const NO_MAXIMUM: u64 = u64::MAX;
 
-macro_rules! read_rows {
+/// Generates the code that reads each fault of the catalogue.
+macro_rules! read_faults {
     (parameters $keys:tt faults {$(
         $name:ident $word:literal
         $({ $($key:ident: $type:ty = $reader:ident($($argument:expr),*)),* $(,)? })? => $row:tt
         $(@$family:ident [$($member:ident $member_word:literal => $member_row:tt)*])*
     )*}) => {
-        /// A fault, or the family that has to read its parameters.
-        pub(super) enum Row {
+        /// A fault with all its parameters, or the family (such as `@Link` in the catalogue) whose
+        /// own code still has to read them.
+        pub(super) enum FaultOrFamily {
             Complete(Fault),
             $($($family,)*)*
         }
 
         impl Validator<'_> {
-            /// Takes the parameters that the fault's row lists out of `raw`.
-            pub(super) fn read_row(
+            /// Takes the parameters that the catalogue lists for the fault out of `raw`.
+            pub(super) fn read_catalogue_parameters(
                 &mut self,
                 path: &str,
                 name: FaultName,
                 raw: &mut RawParameters,
                 plan: &Plan,
-            ) -> Option<Row> {
+            ) -> Option<FaultOrFamily> {
                 Some(match name {
-                    $(FaultName::$name => Row::Complete(Fault::$name $({ $($key: {
+                    $(FaultName::$name => FaultOrFamily::Complete(Fault::$name $({ $($key: {
                         let (key, given) = (stringify!($key), raw.$key.take());
                         Parameter { validator: self, path, key, given, others: raw, plan }
                             .$reader($($argument),*)?
                     }),* })?),)*
-                    $($($(FaultName::$member)|* => Row::$family,)*)*
+                    $($($(FaultName::$member)|* => FaultOrFamily::$family,)*)*
                 })
             }
         }
     };
 }
-catalogue!(read_rows);
+catalogue!(read_faults);
 
 /// One key of a fault in a plan.
 struct Parameter<'a, 'v, T> {
     validator: &'a mut Validator<'v>,
-    /// Of the fault.
+    /// The path of the fault, such as `fault.0`.
     path: &'a str,
     key: &'static str,
     given: Option<T>,
+    /// The parameters that are not read yet.
     others: &'a mut RawParameters,
     plan: &'a Plan,
 }
 
 impl<T> Parameter<'_, '_, T> {
-    /// Any value.
+    /// Accepts any value.
     fn or(self, default: T) -> Option<T> {
         self.given.or(Some(default))
     }
@@ -78,13 +83,13 @@ impl<T> Parameter<'_, '_, T> {
         self.validator.error(&format!("{}.{}", self.path, self.key), message, help);
     }
 
-    /// Rejects numbers outside of 1 to `most`.
+    /// Returns the number if it is from 1 to `most`. Otherwise records an error and returns 1.
     fn within(&mut self, number: u64, most: u64, shown: impl Display, unit: &str) -> u64 {
         if (1..=most).contains(&number) {
             return number;
         }
         let help = match most {
-            u64::MAX => format!("use 1{unit} or more"),
+            NO_MAXIMUM => format!("use 1{unit} or more"),
             _ => format!("use 1{unit} to {most}{unit}"),
         };
         self.error(format!("`{}` of {shown} is out of range", self.key), help);
@@ -93,7 +98,7 @@ impl<T> Parameter<'_, '_, T> {
 }
 
 impl Parameter<'_, '_, u64> {
-    /// From 1 to `most`.
+    /// A number from 1 to `most`.
     fn number<N: Into<u64> + TryFrom<u64>>(&mut self, default: N, most: N) -> Option<N> {
         let number = self.given.unwrap_or(default.into());
         self.within(number, most.into(), number, "").try_into().ok()
@@ -118,7 +123,7 @@ impl Parameter<'_, '_, u64> {
 }
 
 impl Parameter<'_, '_, Millis> {
-    /// From 1 ms to `most`.
+    /// A duration from 1 ms to `most`.
     fn duration(&mut self, default: Millis, most: Millis) -> Option<Millis> {
         let duration = self.given.unwrap_or(default);
         Some(Millis(self.within(duration.0, most.0, duration, " ms")))
@@ -136,10 +141,10 @@ impl Parameter<'_, '_, Millis> {
 }
 
 impl Parameter<'_, '_, Bytes> {
-    /// At least one byte.
+    /// A size of at least one byte.
     fn size(&mut self, default: Bytes) -> Option<Bytes> {
         let Bytes(size) = self.given.unwrap_or(default);
-        Some(Bytes(self.within(size, u64::MAX, size, "")))
+        Some(Bytes(self.within(size, NO_MAXIMUM, size, "")))
     }
 
     fn required_size(&mut self, help: &str) -> Option<Bytes> {
@@ -160,12 +165,12 @@ impl Parameter<'_, '_, String> {
         })
     }
 
-    /// By default the logs that contain the acknowledged records.
+    /// A pattern of files; by default the logs that contain the acknowledged records.
     fn logs_pattern(&mut self) -> Option<Pattern> {
         self.pattern(&format!("{}-*.log", self.plan.topic.name))
     }
 
     fn shape(self) -> Option<Shape> {
-        self.validator.shape(self.path, self.given, self.others.racks.take(), self.plan)
+        self.validator.read_shape(self.path, self.given, self.others.racks.take(), self.plan)
     }
 }

@@ -53,14 +53,14 @@ struct Definition {
 }
 
 impl Validator<'_> {
-    pub(super) fn recipe<T: Trigger>(
+    pub(super) fn read_recipe<T: Trigger>(
         &mut self,
         path: &str,
         mut raw: RawRecipe,
         plan: &Plan,
     ) -> Option<PlannedRecipe<T>> {
         if self.is_of_workers() {
-            if !self.needs_no_partition(path, &raw) {
+            if !self.require_no_partition(path, &raw) {
                 return None;
             }
             raw.partition = Some(PartitionChoice::None);
@@ -68,11 +68,11 @@ impl Validator<'_> {
         let before = self.problems.len();
         let is_inline = raw.step.is_some();
         let Definition { about, damage, partition, steps, damaged } = match raw.step.take() {
-            Some(steps) => self.inline(path, &raw, steps),
-            None => self.shipped(path, &raw, plan)?,
+            Some(steps) => self.read_inline_recipe(path, &raw, steps),
+            None => self.read_shipped_recipe(path, &raw, plan)?,
         };
         if let PartitionChoice::Number(number) = partition {
-            self.has_partition(&format!("{path}.partition"), number, plan);
+            self.require_partition(&format!("{path}.partition"), number, plan);
         }
         if damage != Damage::Limited {
             let brokers = usize::from(damaged.unwrap_or(plan.topic.replication_factor));
@@ -93,11 +93,12 @@ impl Validator<'_> {
             if step.local == Some(true) && plan.target.kind == TargetKind::External {
                 continue;
             }
+            // The steps of a shipped recipe are not in the plan, so errors point to its parameters.
             let step_path = match is_inline {
                 true => format!("{path}.step.{step_at}"),
                 false => format!("{path}.with"),
             };
-            checked.extend(self.step(&step_path, step, &mut earlier, plan));
+            checked.extend(self.read_step(&step_path, step, &mut earlier, plan));
         }
         if earlier.ids.is_empty() && self.problems.len() == before {
             self.error(path, "the recipe injects no fault", "add a step with `do`");
@@ -115,7 +116,12 @@ impl Validator<'_> {
     }
 
     /// A recipe whose steps are in the plan.
-    fn inline(&mut self, path: &str, raw: &RawRecipe, steps: Vec<RawStep>) -> Definition {
+    fn read_inline_recipe(
+        &mut self,
+        path: &str,
+        raw: &RawRecipe,
+        steps: Vec<RawStep>,
+    ) -> Definition {
         if !raw.with.is_empty() {
             let message = "a recipe with steps of its own has no parameters";
             let help = "remove `with`, and write the values into the steps";
@@ -131,7 +137,12 @@ impl Validator<'_> {
     }
 
     /// A shipped recipe, with the plan's values for its parameters.
-    fn shipped(&mut self, path: &str, raw: &RawRecipe, plan: &Plan) -> Option<Definition> {
+    fn read_shipped_recipe(
+        &mut self,
+        path: &str,
+        raw: &RawRecipe,
+        plan: &Plan,
+    ) -> Option<Definition> {
         let name = &raw.name;
         let Some(file) = shipped::recipe(name) else {
             let names: Vec<&str> = shipped::recipe_names().collect();
@@ -157,7 +168,7 @@ impl Validator<'_> {
         }
         let local_help = "use dedicated controllers: [target] controllers = 1";
         if file.needs.dedicated_controllers
-            && let Some(help) = self.lacks_controllers(plan, local_help)
+            && let Some(help) = self.help_if_controllers_combined(plan, local_help)
         {
             let message = format!(
                 "`{name}` would also stop the controllers, because they run on the brokers"
@@ -194,7 +205,8 @@ impl Validator<'_> {
         })
     }
 
-    /// A table gives each recipe of a matrix its own value. `None`: this one keeps its default.
+    /// The value of a parameter for the recipe `name`. For a matrix of recipes, `value` may be a
+    /// table with a value for each. `None`: the table has none, so the default applies.
     fn value_for_recipe<'a>(
         &mut self,
         path: &str,
@@ -209,7 +221,7 @@ impl Validator<'_> {
         by_recipe.get(name)
     }
 
-    fn step(
+    fn read_step(
         &mut self,
         path: &str,
         mut raw: RawStep,
@@ -224,7 +236,9 @@ impl Validator<'_> {
         }
         let unknown_wait = raw.wait.as_deref().is_some_and(|word| !WAITS.contains(&word));
         let parameters = raw.take_parameters();
-        let stray = stray_field(&raw).or(parameters.stray().filter(|_| raw.fault.is_none()));
+        // Only a `do` step has parameters, and `resolve_fault` checks those.
+        let stray_parameter = if raw.fault.is_some() { None } else { parameters.stray() };
+        let stray = stray_field(&raw).or(stray_parameter);
         // An unknown condition has a more helpful error than the keys that belong to it.
         if !unknown_wait && let Some(stray) = stray {
             let message = format!("`{stray}` does not apply to this step");
@@ -232,16 +246,16 @@ impl Validator<'_> {
             return None;
         }
         if let Some(step) = &raw.heal {
-            let step = self.earlier_step(&format!("{path}.heal"), step, earlier)?;
+            let step = self.require_earlier_step(&format!("{path}.heal"), step, earlier)?;
             return Some(Step::Heal { step });
         }
         if let Some(name) = raw.fault {
-            return self.fault_step(path, name, raw, parameters, earlier, plan);
+            return self.read_fault_step(path, name, raw, parameters, earlier, plan);
         }
-        self.wait_step(path, raw, earlier, plan)
+        self.read_wait_step(path, raw, earlier, plan)
     }
 
-    fn fault_step(
+    fn read_fault_step(
         &mut self,
         path: &str,
         name: FaultName,
@@ -253,9 +267,9 @@ impl Validator<'_> {
         let ResolvedFault { fault, on, peers } =
             self.resolve_fault(path, name, raw.on.as_deref(), parameters, plan)?;
         let pick = raw.pick.unwrap_or_default();
-        self.fits(path, fault, &on, pick, peers.as_ref(), plan);
+        self.check_roles(path, fault, &on, pick, peers.as_ref(), plan);
         if let Some(partitions) = &raw.of {
-            self.selects_partitions(&format!("{path}.of"), partitions, fault, &on, plan);
+            self.check_selected_partitions(&format!("{path}.of"), partitions, fault, &on, plan);
         }
         let id = raw.id.unwrap_or_else(|| format!("step-{}", earlier.ids.len() + 1));
         if earlier.ids.contains(&id) {
@@ -270,7 +284,7 @@ impl Validator<'_> {
         Some(Step::Do { id, fault, on, pick, peers, of: raw.of.unwrap_or_default() })
     }
 
-    fn selects_partitions(
+    fn check_selected_partitions(
         &mut self,
         path: &str,
         partitions: &[u32],
@@ -284,17 +298,17 @@ impl Validator<'_> {
                            deletion of records";
             self.error(path, message, "use such a fault with on = \"topic\", or remove `of`");
         }
-        partitions.iter().for_each(|number| self.has_partition(path, *number, plan));
+        partitions.iter().for_each(|number| self.require_partition(path, *number, plan));
     }
 
-    fn has_partition(&mut self, path: &str, number: u32, plan: &Plan) {
+    fn require_partition(&mut self, path: &str, number: u32, plan: &Plan) {
         if number >= plan.topic.partitions {
             let help = format!("use a number below {}", plan.topic.partitions);
             self.error(path, format!("the topic has no partition {number}"), help);
         }
     }
 
-    fn wait_step(
+    fn read_wait_step(
         &mut self,
         path: &str,
         raw: RawStep,
@@ -302,17 +316,15 @@ impl Validator<'_> {
         plan: &Plan,
     ) -> Option<Step> {
         let word = raw.wait.as_deref()?;
-        let referred_step = |validator: &mut Self, field: &str, value: Option<String>| match value {
-            Some(step) => validator.earlier_step(&format!("{path}.{field}"), &step, earlier),
-            None => {
+        // Reads the required key `field`, whose value is the id of an earlier step.
+        let referred_step = |validator: &mut Self, field: &str, value: Option<String>| {
+            let Some(step) = value else {
                 let message = format!("`wait = \"{word}\"` needs the key `{field}`");
-                validator.error(
-                    path,
-                    message,
-                    format!("add {field} = \"<id of an earlier step>\""),
-                );
-                None
-            }
+                let help = format!("add {field} = \"<id of an earlier step>\"");
+                validator.error(path, message, help);
+                return None;
+            };
+            validator.require_earlier_step(&format!("{path}.{field}"), &step, earlier)
         };
         let until = match word {
             "time" => match raw.hold {
@@ -332,8 +344,8 @@ impl Validator<'_> {
                 let mut roles = Vec::new();
                 for role in raw.is.iter().flatten() {
                     let path = format!("{path}.is");
-                    let role = self.role(&path, role, plan)?;
-                    self.can_exist(&path, &role, plan);
+                    let role = self.read_role(&path, role, plan)?;
+                    self.require_possible_role(&path, &role, plan);
                     roles.push(role);
                 }
                 if roles.is_empty() {
@@ -377,7 +389,12 @@ impl Validator<'_> {
     }
 
     /// The id `step`, if an earlier step has it.
-    fn earlier_step(&mut self, path: &str, step: &str, earlier: &EarlierSteps) -> Option<String> {
+    fn require_earlier_step(
+        &mut self,
+        path: &str,
+        step: &str,
+        earlier: &EarlierSteps,
+    ) -> Option<String> {
         if earlier.ids.iter().any(|id| id == step) {
             return Some(step.to_string());
         }
@@ -396,6 +413,7 @@ fn stray_field(raw: &RawStep) -> Option<&'static str> {
     let timed = wait.is_some_and(|word| word != "time");
     let has_since = wait.is_some_and(|word| word == "acked" || Change::named(word).is_some());
     let has_step = matches!(wait, Some("fenced" | "unfenced" | "isr-without" | "cleared" | "held"));
+    // Each key, whether the step has it, and whether it may have it.
     let fields = [
         ("id", raw.id.is_some(), raw.fault.is_some()),
         ("on", raw.on.is_some(), raw.fault.is_some()),

@@ -1,7 +1,7 @@
 //! Checks replacements of brokers: the cluster's layout, their targets, and the number of spare
 //! brokers.
 
-use super::Validator;
+use super::{BROKER_PREFIX, Validator};
 use crate::fault::shape::Shape;
 use crate::fault::{Fault, FaultName, Needs};
 use crate::plan::*;
@@ -9,7 +9,7 @@ use model::fault::Role;
 
 impl Validator<'_> {
     /// Rejects replacements that could never complete. `path`: the fault or the step.
-    pub(super) fn replaces(&mut self, path: &str, on: &Role, plan: &Plan) {
+    pub(super) fn check_replacement(&mut self, path: &str, on: &Role, plan: &Plan) {
         if plan.target.controllers == Controllers::Combined {
             self.error(
                 path,
@@ -29,7 +29,7 @@ impl Validator<'_> {
             | Role::One
             | Role::Successor
             | Role::PreviousLeader => true,
-            Role::Node(name) => name.starts_with('n'),
+            Role::Node(name) => name.starts_with(BROKER_PREFIX),
             _ => false,
         };
         if !is_one_broker {
@@ -41,7 +41,7 @@ impl Validator<'_> {
 
     /// The number of spare brokers: that of the plan, or by default one if the plan replaces a
     /// broker.
-    pub(super) fn spares(&mut self, given: Option<u32>, plan: &Plan) -> u32 {
+    pub(super) fn read_spares(&mut self, given: Option<u32>, plan: &Plan) -> u32 {
         let is_replacement = |fault: Fault| fault.name() == FaultName::ReplaceBroker;
         let replacements = plan.times_at_most(is_replacement);
         let spares = given.unwrap_or(u32::from(replacements > 0));

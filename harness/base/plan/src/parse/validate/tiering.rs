@@ -15,7 +15,7 @@ const DELAY_MAX: Millis = Millis(30_000);
 
 impl RawPlan {
     /// Sets the defaults of other tables that follow from a tiered topic.
-    pub(super) fn need_tiering(&mut self) {
+    pub(super) fn add_tiering_defaults(&mut self) {
         if self.topic.tiered {
             self.target.kind.get_or_insert(TargetKind::Kafka);
         }
@@ -26,7 +26,7 @@ impl RawPlan {
 }
 
 impl Validator<'_> {
-    pub(super) fn tiered_topic(&mut self, plan: &Plan) {
+    pub(super) fn check_tiered_topic(&mut self, plan: &Plan) {
         if plan.topic.untiered_twin && (!plan.topic.tiered || plan.workload.topics < 2) {
             let help = "use tiered = true, and [workload] topics = 2 or more";
             self.error("topic.untiered_twin", "the twin has no tiered topic beside it", help);
@@ -49,7 +49,7 @@ impl Validator<'_> {
         }
     }
 
-    pub(super) fn store_fault(
+    pub(super) fn read_store_fault(
         &mut self,
         path: &str,
         name: FaultName,
@@ -75,7 +75,12 @@ impl Validator<'_> {
         }
     }
 
-    pub(super) fn store_target(&mut self, path: &str, fault: StoreFault, on: Option<&str>) -> Role {
+    pub(super) fn read_store_target(
+        &mut self,
+        path: &str,
+        fault: StoreFault,
+        on: Option<&str>,
+    ) -> Role {
         let role = role_name(&fault.role());
         if on.is_some_and(|on| on != role) {
             let message = format!("`{}` always targets a {role} in the store", fault.name());
@@ -84,8 +89,8 @@ impl Validator<'_> {
         fault.role()
     }
 
-    /// The store of an external cluster also has the segments of other topics, and highwater has no
-    /// access to it. The rest of the plan still applies there.
+    /// On an external cluster, removes the faults on the store and warns about that. Its store also
+    /// has the segments of other topics, and highwater has no access to it.
     pub(super) fn leave_out_store_faults(&mut self, plan: &mut Plan) {
         let on_store = plan.faults().filter(|fault| fault.resource() == Resource::Store);
         let names: BTreeSet<&str> = on_store.map(|fault| fault.as_str()).collect();

@@ -1,8 +1,8 @@
 //! Checks faults on the topic: their parameters, whether they affect the whole topic or a
 //! partition, and what the target supports.
 
-use super::Validator;
 use super::ranges::PARTITIONS;
+use super::{BROKER_PREFIX, CONTROLLER_PREFIX, Validator};
 use crate::fault::topic::{
     CONFIG_TEXT_BYTES_MAX, ConfigText, NodeList, Oldest, Replicas, TopicFault,
 };
@@ -16,7 +16,7 @@ const ADDED_MAX: u64 = 1000;
 const PERCENT_DEFAULT: u64 = 50;
 
 impl Validator<'_> {
-    pub(super) fn topic_fault(
+    pub(super) fn read_topic_fault(
         &mut self,
         path: &str,
         name: FaultName,
@@ -27,7 +27,7 @@ impl Validator<'_> {
         let is_a_node = |prefix| {
             topic.strip_prefix(prefix).is_some_and(|number: &str| number.parse::<u32>().is_ok())
         };
-        if is_a_node('n') || is_a_node('c') {
+        if is_a_node(BROKER_PREFIX) || is_a_node(CONTROLLER_PREFIX) {
             let message = format!(
                 "the topic `{topic}` has the name of a node, so reports would be ambiguous"
             );
@@ -37,19 +37,19 @@ impl Validator<'_> {
             FaultName::ChangeConfig => {
                 let key = raw.key.take();
                 let value = raw.value.take().map(|value| value.0);
-                let key = self.text(path, "key", key, "min.insync.replicas");
-                let value = self.text(path, "value", value, "1");
+                let key = self.read_config_text(path, "key", key, "min.insync.replicas");
+                let value = self.read_config_text(path, "value", value, "1");
                 Some(TopicFault::ChangeConfig { key: key?, value: value? })
             }
             FaultName::Reassign => {
                 let cancel = raw.cancel.take().unwrap_or(false);
-                self.replicas(path, raw, plan).map(|to| TopicFault::Reassign { to, cancel })
+                self.read_replicas(path, raw, plan).map(|to| TopicFault::Reassign { to, cancel })
             }
             FaultName::DeleteRecords => {
-                self.deletes_records(path, plan);
-                self.oldest(path, raw).map(|which| TopicFault::DeleteRecords { which })
+                self.require_delete_policy(path, plan);
+                self.read_oldest(path, raw).map(|which| TopicFault::DeleteRecords { which })
             }
-            FaultName::AddPartitions => self.added(path, raw, plan),
+            FaultName::AddPartitions => self.read_added_partitions(path, raw, plan),
             FaultName::TransferLeadership => {
                 if plan.topic.replication_factor < 2 {
                     let message =
@@ -59,7 +59,7 @@ impl Validator<'_> {
                 Some(TopicFault::TransferLeadership)
             }
             FaultName::DeleteAndRecreateTopic => {
-                self.only_queue(
+                self.require_queue_workload(
                     path,
                     plan,
                     "does not support a topic that is deleted and recreated",
@@ -72,7 +72,7 @@ impl Validator<'_> {
     }
 
     /// Rejects topics that refuse DeleteRecords.
-    fn deletes_records(&mut self, path: &str, plan: &Plan) {
+    fn require_delete_policy(&mut self, path: &str, plan: &Plan) {
         let policy = plan.topic.properties.get("cleanup.policy");
         if policy.is_some_and(|policy| !policy.contains("delete")) {
             let message = "brokers do not delete records of a topic that is only compacted \
@@ -82,7 +82,7 @@ impl Validator<'_> {
         }
     }
 
-    fn oldest(&mut self, path: &str, raw: &mut RawParameters) -> Option<Oldest> {
+    fn read_oldest(&mut self, path: &str, raw: &mut RawParameters) -> Option<Oldest> {
         match (raw.percent.take(), raw.keep.take()) {
             (None, Some(keep)) => Some(Oldest::AllBut(keep)),
             (percent, None) => {
@@ -104,15 +104,24 @@ impl Validator<'_> {
 
     /// Rejects all workloads but `queue`. `limitation`: what the clients of the others do not
     /// support.
-    fn only_queue(&mut self, path: &str, plan: &Plan, limitation: &str) {
+    fn require_queue_workload(&mut self, path: &str, plan: &Plan, limitation: &str) {
         if plan.workload.name != WorkloadName::Queue {
             let message = format!("the workload `{}` {limitation}", plan.workload.name.as_str());
             self.error(path, message, "use [workload] name = \"queue\"");
         }
     }
 
-    fn added(&mut self, path: &str, raw: &mut RawParameters, plan: &Plan) -> Option<TopicFault> {
-        self.only_queue(path, plan, "does not use partitions that are added during the run");
+    fn read_added_partitions(
+        &mut self,
+        path: &str,
+        raw: &mut RawParameters,
+        plan: &Plan,
+    ) -> Option<TopicFault> {
+        self.require_queue_workload(
+            path,
+            plan,
+            "does not use partitions that are added during the run",
+        );
         let given = raw.partitions.take().unwrap_or(1);
         let fits = u16::try_from(given).ok().filter(|n| (1..=ADDED_MAX).contains(&u64::from(*n)));
         if fits.is_none() {
@@ -123,7 +132,7 @@ impl Validator<'_> {
     }
 
     /// Rejects faults that together add more partitions than a topic may have.
-    pub(super) fn all_partitions(&mut self, plan: &Plan) {
+    pub(super) fn check_total_partitions(&mut self, plan: &Plan) {
         let added = |planned: &PlannedFault| match planned.fault {
             Fault::Topic(TopicFault::AddPartitions { count }) => {
                 u64::from(count) * u64::from(planned.trigger.count)
@@ -140,7 +149,7 @@ impl Validator<'_> {
     }
 
     /// A required text. `example`: a value for the help.
-    fn text(
+    fn read_config_text(
         &mut self,
         path: &str,
         key: &str,
@@ -161,12 +170,18 @@ impl Validator<'_> {
         text
     }
 
-    fn replicas(&mut self, path: &str, raw: &mut RawParameters, plan: &Plan) -> Option<Replicas> {
+    fn read_replicas(
+        &mut self,
+        path: &str,
+        raw: &mut RawParameters,
+        plan: &Plan,
+    ) -> Option<Replicas> {
         let nodes = plan.target.nodes;
         match (raw.to.take(), raw.replicas.take()) {
             (Some(names), None) => {
                 let known = |name: &String| {
-                    let number = name.strip_prefix('n').and_then(|n| n.parse::<u32>().ok());
+                    let number =
+                        name.strip_prefix(BROKER_PREFIX).and_then(|n| n.parse::<u32>().ok());
                     // Only an external cluster itself knows its ids.
                     plan.target.kind == TargetKind::External
                         || number.is_some_and(|n| (1..=nodes).contains(&n))
@@ -201,14 +216,14 @@ impl Validator<'_> {
         }
     }
 
-    /// The target: the whole topic, or one partition.
-    pub(super) fn topic_target(
+    /// Reads the target: the whole topic, or one partition. The first of `roles` is the default.
+    pub(super) fn read_topic_target(
         &mut self,
         path: &str,
         fault: TopicFault,
         on: Option<&str>,
     ) -> Option<Role> {
-        let parts = match fault {
+        let roles = match fault {
             TopicFault::ChangeConfig { .. }
             | TopicFault::AddPartitions { .. }
             | TopicFault::Recreate => [Role::Topic].as_slice(),
@@ -219,6 +234,6 @@ impl Validator<'_> {
             | TopicFault::DeleteRecords { .. }
             | TopicFault::TransferLeadership => &[Role::Partition, Role::Topic],
         };
-        self.role_among(path, fault.name(), on, parts, "the topic")
+        self.read_role_among(path, fault.name(), on, roles, "the topic")
     }
 }

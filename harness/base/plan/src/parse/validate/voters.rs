@@ -1,6 +1,6 @@
 //! Checks the metadata quorum of the target, and faults on its voters.
 
-use super::Validator;
+use super::{CONTROLLER_PREFIX, Validator};
 use crate::fault::FaultName;
 use crate::fault::voter::VoterFault;
 use crate::parse::raw::RawPlan;
@@ -14,7 +14,7 @@ const OBSERVERS_MAX: u32 = 9;
 impl RawPlan {
     /// Fills in what faults on voters need, unless the plan sets it: a dynamic quorum, and an
     /// observer that can become a voter.
-    pub(super) fn need_voters(&mut self, cluster: ClusterName) {
+    pub(super) fn add_voter_defaults(&mut self, cluster: ClusterName) {
         let is_own = |given: Option<ClusterName>| given.unwrap_or_default() == cluster;
         let mut single = Vec::from_iter(self.fault.iter().filter(|fault| is_own(fault.cluster)));
         let mut recipes =
@@ -37,8 +37,8 @@ impl RawPlan {
 }
 
 impl Validator<'_> {
-    /// Rejects quorums that the target does not support.
-    pub(super) fn quorum(&mut self, target: &mut Target) {
+    /// Rejects observers in a static quorum, and too many of them. Caps their number.
+    pub(super) fn limit_observers(&mut self, target: &mut Target) {
         if target.observers > 0 && target.quorum.is_static() {
             let message = "a static quorum has no observers: every controller is a voter";
             self.error("target.observers", message, "use quorum = \"dynamic\"");
@@ -50,14 +50,14 @@ impl Validator<'_> {
     }
 
     /// The controller that becomes a voter, or stops being one.
-    pub(super) fn voter_target(
+    pub(super) fn read_voter_target(
         &mut self,
         path: &str,
         fault: VoterFault,
         on: Option<&str>,
         plan: &Plan,
     ) -> Option<Role> {
-        if !self.can_change_voters(path, fault, plan) {
+        if !self.require_changeable_voters(path, fault, plan) {
             return None;
         }
         let on = match (fault, on) {
@@ -71,37 +71,17 @@ impl Validator<'_> {
             }
         };
         let path = &format!("{path}.on");
-        let role = self.role(path, on, plan)?;
-        let is_voter = |name: &str| match name.strip_prefix('c') {
-            Some(number) => number.parse().is_ok_and(|n: u32| n <= plan.target.dedicated_voters()),
-            None => plan.target.controllers == Controllers::Combined,
-        };
-        let (fits, help) = match (fault, &role) {
-            (VoterFault::Add, Role::ControllerObserver)
-            | (VoterFault::Remove, Role::Controller | Role::ControllerFollower) => (true, ""),
-            (VoterFault::Add, Role::Node(name)) => (
-                name.starts_with('c') && !is_voter(name),
-                "use a controller that is not a voter when the run begins: one of the `observers`",
-            ),
-            (VoterFault::Remove, Role::Node(name)) => {
-                (is_voter(name), "use a controller that is a voter when the run begins")
-            }
-            (VoterFault::Add, _) => {
-                (false, "remove `on`, or use the name of one of the `observers`")
-            }
-            (VoterFault::Remove, _) => {
-                (false, "use \"controller\", \"controller-follower\" or the name of a controller")
-            }
-        };
-        if !fits {
+        let role = self.read_role(path, on, plan)?;
+        if let Some(help) = help_for_wrong_target(fault, &role, plan) {
             self.error(path, format!("`{}` cannot target `{on}`", fault.name()), help);
+            return None;
         }
-        fits.then_some(role)
+        Some(role)
     }
 
     /// Rejects changes of voters that this cluster does not support. Returns whether this one is
     /// accepted.
-    fn can_change_voters(&mut self, path: &str, fault: VoterFault, plan: &Plan) -> bool {
+    fn require_changeable_voters(&mut self, path: &str, fault: VoterFault, plan: &Plan) -> bool {
         let target = &plan.target;
         if target.quorum.is_static() {
             let message = "the voters of a static quorum cannot be changed";
@@ -125,5 +105,29 @@ impl Validator<'_> {
             return false;
         }
         true
+    }
+}
+
+/// The help for a role that the fault cannot target. `None`: the fault can target it.
+fn help_for_wrong_target(fault: VoterFault, role: &Role, plan: &Plan) -> Option<&'static str> {
+    let is_voter = |name: &str| match name.strip_prefix(CONTROLLER_PREFIX) {
+        Some(number) => number.parse().is_ok_and(|n: u32| n <= plan.target.dedicated_voters()),
+        None => plan.target.controllers == Controllers::Combined,
+    };
+    match fault {
+        VoterFault::Add => match role {
+            Role::ControllerObserver => None,
+            Role::Node(name) if name.starts_with(CONTROLLER_PREFIX) && !is_voter(name) => None,
+            Role::Node(_) => Some(
+                "use a controller that is not a voter when the run begins: one of the `observers`",
+            ),
+            _ => Some("remove `on`, or use the name of one of the `observers`"),
+        },
+        VoterFault::Remove => match role {
+            Role::Controller | Role::ControllerFollower => None,
+            Role::Node(name) if is_voter(name) => None,
+            Role::Node(_) => Some("use a controller that is a voter when the run begins"),
+            _ => Some("use \"controller\", \"controller-follower\" or the name of a controller"),
+        },
     }
 }

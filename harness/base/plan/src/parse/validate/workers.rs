@@ -1,4 +1,4 @@
-//! Checks the faults on a mirror's workers, and on their links to the clusters.
+//! Checks the faults on MirrorMaker's worker processes, and on their links to the clusters.
 
 use super::Validator;
 use crate::fault::{FaultName, Resource};
@@ -11,10 +11,16 @@ use model::fault::Role;
 const WAITS: [&str; 3] = ["time", "cleared", "held"];
 
 impl Validator<'_> {
-    /// `workers`: `None` if the user runs the mirror.
-    pub(super) fn plan_of_workers(&mut self, raw: RawPlan, workers: Option<u32>, a: &Plan) -> Plan {
+    /// Builds the plan for the faults on the workers: that of cluster `a`, with the workers as its
+    /// nodes. `workers`: their number, or `None` if the user runs the mirror.
+    pub(super) fn read_plan_of_workers(
+        &mut self,
+        raw: RawPlan,
+        workers: Option<u32>,
+        a: &Plan,
+    ) -> Plan {
         let nodes = workers.unwrap_or(1);
-        let target = self.target(RawTarget::default());
+        let target = self.read_target(RawTarget::default());
         let mut plan = Plan {
             target: Target { nodes, cuts: Some(crate::fault::CutMechanism::Proxy), ..target },
             // Workers have no data and no ISRs: all of them may fail, at any time.
@@ -27,7 +33,8 @@ impl Validator<'_> {
             left_out: None,
             ..a.without_faults()
         };
-        self.entries(raw.fault, raw.recipe, raw.mix, true, &mut plan);
+        let has_optional = true;
+        self.add_entries(raw.fault, raw.recipe, raw.mix, has_optional, &mut plan);
         if workers.is_none() && plan.faults().next().is_some() {
             let what = "faults on the mirror's workers and links: highwater did not start them";
             self.warn("", format!("the run leaves out the {what}"), "");
@@ -36,12 +43,13 @@ impl Validator<'_> {
         plan
     }
 
+    /// Whether this validator checks the part of the plan for a mirror's workers.
     pub(super) fn is_of_workers(&self) -> bool {
         self.cluster == ClusterName::Mirror
     }
 
     /// Rejects faults that workers cannot have. Returns whether this one is accepted.
-    pub(super) fn applies_to_workers(&mut self, path: &str, name: FaultName) -> bool {
+    pub(super) fn require_worker_fault(&mut self, path: &str, name: FaultName) -> bool {
         use FaultName::{CrashLoop, Cut, Flap, Isolate, Kill, Stall, Stutter, Terminate};
         let applies = |name: &FaultName| {
             matches!(name, Kill | Terminate | Stall | Stutter | CrashLoop | Cut | Flap | Isolate)
@@ -59,7 +67,7 @@ impl Validator<'_> {
 
     /// Rejects a recipe that refers to a partition, as every shipped one does. Returns whether this
     /// one is accepted.
-    pub(super) fn needs_no_partition(&mut self, path: &str, raw: &RawRecipe) -> bool {
+    pub(super) fn require_no_partition(&mut self, path: &str, raw: &RawRecipe) -> bool {
         let mut waits = raw.step.iter().flatten().filter_map(|step| step.wait.as_deref());
         if raw.step.is_some() && raw.partition.is_none() && waits.all(|wait| WAITS.contains(&wait))
         {
@@ -73,7 +81,7 @@ impl Validator<'_> {
         false
     }
 
-    pub(super) fn worker_role(&mut self, path: &str, text: &str, plan: &Plan) -> Option<Role> {
+    pub(super) fn read_worker_role(&mut self, path: &str, text: &str, plan: &Plan) -> Option<Role> {
         let named = (1..=plan.target.nodes).map(|number| Role::Node(format!("w{number}")));
         let roles = [Role::One, Role::Minority, Role::Majority, Role::All].into_iter().chain(named);
         let found = roles.clone().find(|role| role_name(role) == text);
@@ -84,8 +92,12 @@ impl Validator<'_> {
         found
     }
 
-    /// By default both clusters.
-    pub(super) fn worker_peers(&mut self, path: &str, raw: &mut RawParameters) -> Option<Peers> {
+    /// Reads the clusters on the other side of a worker's links; by default both.
+    pub(super) fn read_worker_peers(
+        &mut self,
+        path: &str,
+        raw: &mut RawParameters,
+    ) -> Option<Peers> {
         let Some(text) = raw.peers.take() else { return Some(Peers::Clusters) };
         let all = [Peers::Cluster(Site::A), Peers::Cluster(Site::B), Peers::Clusters];
         let found = all.into_iter().find(|peers| peers.to_string() == text);

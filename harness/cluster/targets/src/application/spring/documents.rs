@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use yaml_rust2::{Yaml, YamlLoader};
 
-/// More of them in one value are a cycle.
+/// More placeholders in one value are taken for a cycle.
 const PLACEHOLDERS_MAX: usize = 32;
 
 /// Keys as they are spelled, with `a[b]` as `a.b`. A list is one value with commas.
@@ -16,7 +16,8 @@ pub(in crate::application) fn is_yaml(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "yml" || extension == "yaml")
 }
 
-/// Spring treats `batch-size`, `batchSize` and `batch_size` alike.
+/// The form in which keys are compared. Spring treats `batch-size`, `batchSize` and `batch_size`
+/// alike.
 pub(super) fn canonical(key: &str) -> String {
     key.to_lowercase().replace(['-', '_'], "")
 }
@@ -52,8 +53,9 @@ pub(super) fn read(path: &Path) -> Result<Vec<Document>, String> {
     Ok(roots.iter().map(flatten_root).collect())
 }
 
-/// Spring Boot may take a separator beside a comment for a part of that comment
-/// (`OriginTrackedPropertiesLoader`), and then applies both documents under one condition.
+/// Splits a properties file into its documents. A separator beside a comment is refused: Spring
+/// Boot may take it for a part of that comment (`OriginTrackedPropertiesLoader`), and then applies
+/// both documents under one condition.
 fn split_properties(text: &str) -> Result<Vec<Document>, String> {
     let is_separator = |line: &&str| ["#---", "!---"].contains(&line.trim_end());
     let is_comment = |line: &str| line.trim_start().starts_with(['#', '!']);
@@ -122,7 +124,8 @@ impl Document {
 
     pub fn set(&mut self, key: &str, value: String) {
         let mut key = key.replace(".[", ".").replace('[', ".").replace(']', "");
-        // In YAML, `name:value` without a space is a key. Messages name keys.
+        // In YAML, `name:value` without a space is a key. Its value is cut off, because it may be a
+        // secret, and messages name keys.
         if let Some(at) = key.find([':', '=', ' ']) {
             key.replace_range(at.., "…");
         }
@@ -140,7 +143,8 @@ impl Document {
         self.0.iter().any(|(key, _)| after(key, prefix).is_some())
     }
 
-    /// Which spelling of a key wins depends on its file, and on whether it is in a map.
+    /// Refuses two spellings of one key with different values. Which of them wins depends on its
+    /// file, and on whether it is in a map.
     pub fn require_one_spelling(&self) -> Result<(), String> {
         let mut first = BTreeMap::new();
         for (key, value) in self.0.iter().filter(|(key, _)| after(key, "spring.kafka").is_some()) {
@@ -154,7 +158,8 @@ impl Document {
         Ok(())
     }
 
-    /// Only a placeholder in lower case and with dashes finds the other spellings of its key.
+    /// The value that a placeholder refers to. Only a placeholder in lower case and with dashes
+    /// finds the other spellings of its key.
     fn referenced(&self, name: &str) -> Option<&str> {
         if name.contains(|c: char| c.is_uppercase() || c == '_') {
             return self.0.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str());

@@ -6,22 +6,26 @@ use std::path::{Path, PathBuf};
 
 const ON_PROFILE: &str = "spring.config.activate.on-profile";
 const ON_PLATFORM: &str = "spring.config.activate.on-cloud-platform";
+/// The profile in the name of `application.yml`.
+const NO_PROFILE: &str = "";
 /// From the lowest precedence to the highest.
 const EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".properties"];
 
 pub(super) struct Merged {
     pub settings: Document,
+    /// The names of the active profiles.
     pub active: Vec<String>,
     /// If only the deployment selects a profile: the settings with each document that it can add.
     pub alternatives: Vec<Document>,
-    /// How the user selects one.
+    /// How the user selects a profile.
     pub advice: String,
 }
 
-/// `given`: the user's choice of profiles, with commas.
+/// Reads the file with those beside it, and merges the documents that apply. `given`: the user's
+/// choice of profiles, with commas.
 pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<Merged, String> {
-    let (files, named_profile) = files(path)?;
-    let base = files.get("").into_iter().flatten();
+    let (files, named_profile) = read_files(path)?;
+    let base = files.get(NO_PROFILE).into_iter().flatten();
     let base = merged(base.filter(|document| !is_conditional(document)));
     let known = known_profiles(&files)?;
     let others = String::from_iter(known.iter().map(|name| format!(", #{name}")));
@@ -32,7 +36,7 @@ pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<Merged, String> 
             selected_by_files(&base, named_profile).map_err(|why| format!("{why}, or {advice}"))?
         }
     };
-    let is_open = selected.is_empty();
+    let is_left_to_deployment = selected.is_empty();
     selected.retain(|name| name != "default");
     for name in selected.iter().filter(|name| !known.contains(*name)) {
         if base.list(&format!("spring.profiles.group.{name}"))?.is_empty() {
@@ -41,9 +45,9 @@ pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<Merged, String> 
             ));
         }
     }
-    let active = expanded(selected, &base)?;
+    let active = active_profiles(selected, &base)?;
     let mut applied = Vec::new();
-    for profile in [""].into_iter().chain(active.iter().map(String::as_str)) {
+    for profile in [NO_PROFILE].into_iter().chain(active.iter().map(String::as_str)) {
         for document in files.get(profile).into_iter().flatten() {
             if applies(document, &active)? {
                 applied.push(document);
@@ -53,11 +57,11 @@ pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<Merged, String> 
     let settings = merged(applied.iter().copied());
     let unapplied = files.values().flatten().filter(|document| !applied.contains(document));
     let alternatives = unapplied.map(|document| merged([&settings, document].into_iter()));
-    let alternatives = if is_open { alternatives.collect() } else { Vec::new() };
+    let alternatives = if is_left_to_deployment { alternatives.collect() } else { Vec::new() };
     Ok(Merged { settings, active, alternatives, advice })
 }
 
-/// Those that have a file or a document.
+/// The profiles that have a file or a document.
 fn known_profiles(files: &Files) -> Result<BTreeSet<String>, String> {
     let mut known = BTreeSet::from_iter(files.keys().cloned());
     for document in files.values().flatten() {
@@ -72,7 +76,8 @@ fn known_profiles(files: &Files) -> Result<BTreeSet<String>, String> {
     Ok(known)
 }
 
-/// The profile in the file's name replaces `spring.profiles.active`, unless that activates it.
+/// The profiles that are selected if the user names none: those of `spring.profiles.active`. A
+/// profile in the file's name replaces them, unless they activate it.
 fn selected_by_files(
     base: &Document,
     named_profile: Option<String>,
@@ -80,22 +85,24 @@ fn selected_by_files(
     let configured = base.list("spring.profiles.active");
     let Some(own) = named_profile else { return configured };
     match configured {
-        Ok(configured) if expanded(configured.clone(), base)?.contains(&own) => Ok(configured),
+        Ok(configured) if active_profiles(configured.clone(), base)?.contains(&own) => {
+            Ok(configured)
+        }
         _ => Ok(vec![own]),
     }
 }
 
-/// By the profile in their file's name, which is empty for `application.yml`.
+/// The documents by the profile in their file's name.
 type Files = BTreeMap<String, Vec<Document>>;
 
 /// The file with those beside it, and the profile in its own name.
-fn files(path: &Path) -> Result<(Files, Option<String>), String> {
+fn read_files(path: &Path) -> Result<(Files, Option<String>), String> {
     let Some((own, _)) = profile_and_rank(path) else {
         return Ok(([(String::new(), documents::read(path)?)].into(), None));
     };
     let mut found = BTreeMap::new();
     for (depth, directory) in locations(path)?.iter().enumerate() {
-        for path in list(directory)? {
+        for path in list_directory(directory)? {
             let is_spring_cloud =
                 EXTENSIONS.iter().any(|end| path.ends_with(format!("bootstrap{end}")));
             if is_spring_cloud {
@@ -131,12 +138,12 @@ fn locations(file: &Path) -> Result<Vec<PathBuf>, String> {
     let file = std::path::absolute(file).map_err(|error| error.to_string())?;
     let config = file.parent().filter(|directory| directory.ends_with("config"));
     let config = config.map_or(file.with_file_name("config"), Path::to_path_buf);
-    let below = list(&config)?;
+    let below = list_directory(&config)?;
     Ok([config.with_file_name(""), config].into_iter().chain(below).collect())
 }
 
-/// Empty for anything but a directory.
-fn list(directory: &Path) -> Result<BTreeSet<PathBuf>, String> {
+/// The paths in a directory; none for anything but a directory.
+fn list_directory(directory: &Path) -> Result<BTreeSet<PathBuf>, String> {
     match std::fs::read_dir(directory) {
         Ok(entries) => Ok(entries.flatten().map(|entry| entry.path()).collect()),
         Err(_) if !directory.is_dir() => Ok(BTreeSet::new()),
@@ -154,15 +161,18 @@ fn is_conditional(document: &Document) -> bool {
     document.has("spring.config.activate")
 }
 
-/// With the included profiles before them, and after each one the members of its group.
-fn expanded(selected: Vec<String>, base: &Document) -> Result<Vec<String>, String> {
+/// The included profiles and then the selected ones, or the default profiles if there are none.
+/// Each is followed by the members of its group.
+fn active_profiles(selected: Vec<String>, base: &Document) -> Result<Vec<String>, String> {
     let candidates = [
         [base.list("spring.profiles.include")?, selected].concat(),
         base.list("spring.profiles.default")?,
         vec!["default".into()],
     ];
-    let first = candidates.into_iter().find(|list| !list.is_empty());
-    let (mut pending, mut active) = (Vec::from_iter(first.into_iter().flatten().rev()), Vec::new());
+    // A stack, with the next profile at its end.
+    let mut pending = candidates.into_iter().find(|list| !list.is_empty()).unwrap_or_default();
+    pending.reverse();
+    let mut active = Vec::new();
     while let Some(name) = pending.pop() {
         if !active.contains(&name) {
             pending.extend(base.list(&format!("spring.profiles.group.{name}"))?.into_iter().rev());
@@ -181,7 +191,8 @@ fn applies(document: &Document, active: &[String]) -> Result<bool, String> {
     }
     let is_true = |term: &str| {
         let name = term.trim_matches(['!', ' ']);
-        active.iter().any(|profile| profile == name) != term.contains('!')
+        let is_active = active.iter().any(|profile| profile == name);
+        if term.contains('!') { !is_active } else { is_active }
     };
     let mut alternatives = expressions.iter().flat_map(|expression| expression.split('|'));
     if !expressions.is_empty() && !alternatives.any(|all| all.split('&').all(is_true)) {

@@ -44,11 +44,12 @@ fn parse(text: &str) -> Result<Properties, String> {
         Ok(value) => Ok((name, value)),
         Err(why) => Err(format!("line {line}: {why}")),
     };
-    translated(pairs.map(resolved).collect::<Result<_, _>>()?)
+    translate(pairs.map(resolved).collect::<Result<_, _>>()?)
 }
 
-/// Properties with librdkafka's names stay as they are, and take precedence.
-pub fn translated(mut properties: Properties) -> Result<Properties, String> {
+/// Gives Java's properties librdkafka's names, and registers the secrets among them. Properties
+/// with librdkafka's names stay as they are, and take precedence.
+pub fn translate(mut properties: Properties) -> Result<Properties, String> {
     for (java, name) in RENAMED {
         if let Some(value) = properties.remove(java) {
             let value = if name.ends_with(".pem") { with_line_ends(&value) } else { value };
@@ -113,7 +114,7 @@ fn translate_login_module(text: &str) -> Result<Vec<(&'static str, String)>, Str
     Ok(pairs)
 }
 
-/// Continuation lines of a properties file join the lines of PEM.
+/// Restores the line ends of PEM, which the continuation lines of a properties file remove.
 fn with_line_ends(pem: &str) -> String {
     let lines = |part: &str| match part.starts_with("BEGIN ") || part.starts_with("END ") {
         true => format!("-----{part}-----\n"),

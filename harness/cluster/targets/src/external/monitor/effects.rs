@@ -3,6 +3,10 @@
 //! A fault is confirmed soon after the target has become silent or replication has stopped, so that
 //! a short fault stays short. It is refuted if that does not last until it is healed, if a process
 //! ends in another way than expected, or if another broker goes down.
+//!
+//! A *bystander* is a broker that is the target of no fault. A *handover* is the part of a
+//! controlled shutdown in which a broker leaves its ISRs. A *pulse* is one active phase of a
+//! periodic fault.
 
 use super::Setup;
 use super::events::Events;
@@ -16,11 +20,12 @@ use plan::fault::{Connections, ProcessEffect};
 use plan::{Fault, Peer};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The range of the time after which something that recurs has stopped.
+/// Responses or replication count as stopped after a time within this range, which depends on their
+/// usual interval.
 const QUIET_MIN_MS: u64 = 250;
 const QUIET_MAX_MS: u64 = 2_000;
-/// A follower may still append what it had received before a cut, and a broker's metadata may lag
-/// behind an election.
+/// Replication across a cut refutes it only if it lasts this long. A follower may still append what
+/// it had received before the cut, and a broker's metadata may lag behind an election.
 const REPLICATION_GRACE_MS: u64 = 1_000;
 /// Another broker that is silent during the whole of a fault of at least this length was hit by it.
 const COINCIDENCE_MS: u64 = 1_000;
@@ -39,7 +44,7 @@ pub(super) enum Outage {
     Shutdown,
     /// The connections stay open.
     Stall,
-    /// It does not matter how.
+    /// Clients get no response, whether their connections are closed or stay open.
     Unreachable,
 }
 
@@ -94,8 +99,9 @@ impl IsrView {
 pub(super) struct Tracked {
     pub fault: Fault,
     pub node: i32,
+    /// The nodes on the other side of a cut.
     pub peers: BTreeSet<i32>,
-    /// `None`: the target may respond, or it did not before the fault either.
+    /// The expected outage. `None`: the target may respond, or it did not before the fault either.
     pub outage: Option<Outage>,
     /// Data was replicated across the cut before the fault.
     stops_replication: bool,
@@ -146,7 +152,7 @@ pub struct Tracker {
 }
 
 impl Tracker {
-    /// Has no sample yet. All times are milliseconds since the monitor started.
+    /// A tracker without samples. All times are milliseconds since the monitor started.
     pub fn new(setup: Setup) -> Tracker {
         let up = setup.topology.brokers.iter().map(|broker| broker.id).collect();
         Tracker {
@@ -192,7 +198,8 @@ impl Tracker {
         };
         tracked.stops_replication =
             tracked.last_replication(state).is_some_and(|(_, last)| last.is_recent(now_ms));
-        // Another fault may take the target out of an ISR at any time.
+        // The ISRs show a handover only without another fault, which may take the target out of an
+        // ISR at any time.
         if tracked.awaits_exit() && !self.faults.values().any(|fault| fault.involves(node)) {
             for (&viewer, viewer_state) in &state.nodes {
                 for partition in &viewer_state.partitions {
@@ -238,18 +245,19 @@ impl Tracker {
     }
 
     pub(crate) fn attention(&self, broker: i32) -> Attention {
-        let attribute = |tracked: &Tracked| match tracked.node == broker && tracked.awaits_exit() {
+        let attention = |tracked: &Tracked| match tracked.node == broker && tracked.awaits_exit() {
             true => Attention::Exit,
             false => Attention::Fault,
         };
         let faults = self.faults.values().filter(|tracked| tracked.involves(broker));
-        faults.map(attribute).max().unwrap_or(Attention::None)
+        faults.map(attention).max().unwrap_or(Attention::None)
     }
 
     /// Applies a sample, and refutes the faults that it contradicts. `span`: request to response.
     pub fn observe(&mut self, span: Span, sample: Sample) {
         if self.events.is_watch {
-            // The first response after a total outage must not hide that broker's silence.
+            // Events are also updated before the sample is applied: the first response after a
+            // total outage must not hide that broker's silence.
             self.update_events(span.to_ms);
         }
         self.state.apply(span, sample);
@@ -259,32 +267,37 @@ impl Tracker {
         let were_up = std::mem::replace(&mut self.up, up);
         if self.faults.is_empty() {
             let down = were_up.difference(&self.up).copied().collect();
-            let failed = self.events.unexplained(down, &self.state, span.to_ms);
+            let failed = self.events.take_unexplained(down, &self.state, span.to_ms);
             self.failed.extend(failed.into_iter().map(|id| self.state.name(id).into()));
             return;
         }
+        self.check_faults(span.to_ms);
+    }
+
+    /// Refutes the faults that the state contradicts, and records the other nodes that are silent.
+    fn check_faults(&mut self, now_ms: u64) {
         let down: Vec<i32> = self
             .bystanders()
-            .filter(|id| !self.state.nodes[id].is_up(span.to_ms))
-            .chain(self.lost_controllers(span.to_ms))
+            .filter(|id| !self.state.nodes[id].is_up(now_ms))
+            .chain(self.lost_controllers(now_ms))
             .collect();
-        let down = self.events.unexplained(down, &self.state, span.to_ms);
+        let down = self.events.take_unexplained(down, &self.state, now_ms);
         let is_paused = |id: &i32| {
             !self.events.involves(*id)
                 && self.state.nodes[id]
                     .responses
-                    .is_some_and(|responses| span.to_ms >= responses.last.to_ms + PAUSE_MS)
+                    .is_some_and(|responses| now_ms >= responses.last.to_ms + PAUSE_MS)
         };
         let paused: Vec<i32> = self.bystanders().filter(is_paused).collect();
         for on in self.faults.keys().copied().collect::<Vec<_>>() {
             let tracked = self.faults.get_mut(&on).expect("it was listed");
             tracked.paused.extend(&paused);
-            if let Err(reason) = tracked.check(&self.state, span.to_ms)
+            if let Err(reason) = tracked.check(&self.state, now_ms)
                 && !self.events.involves(on.node_id)
             {
                 self.refute(on, reason);
             }
-            down.iter().for_each(|id| self.bystander_is_down(on, *id));
+            down.iter().for_each(|id| self.record_bystander_down(on, *id));
         }
     }
 
@@ -332,8 +345,8 @@ impl Tracker {
         if now_ms >= since_ms + COINCIDENCE_MS {
             let is_silent = |id: &i32| !self.state.nodes[id].has_responded_since(since_ms);
             let silent: Vec<i32> = self.bystanders().filter(is_silent).collect();
-            let silent = self.events.unexplained(silent, &self.state, now_ms);
-            silent.into_iter().for_each(|id| self.bystander_is_down(on, id));
+            let silent = self.events.take_unexplained(silent, &self.state, now_ms);
+            silent.into_iter().for_each(|id| self.record_bystander_down(on, id));
         }
     }
 
@@ -364,7 +377,8 @@ impl Tracker {
         lost
     }
 
-    /// Voters count only between faults, because a fault can hide the quorum.
+    /// Why the quorum is not known to be complete. Always `None` during a fault, because a fault
+    /// can hide the quorum.
     pub fn missing_voter(&self, now_ms: u64) -> Option<String> {
         self.state.missing_voter(now_ms).filter(|_| self.faults.is_empty())
     }
@@ -372,8 +386,8 @@ impl Tracker {
     /// Why no fault may begin: others restart nodes, or a node does not respond or replicate.
     pub fn missing_node(&self, now_ms: u64) -> Option<String> {
         self.events
-            .obstacle(now_ms)
-            .or_else(|| self.state.pods.obstacle(now_ms))
+            .why_no_fault_may_begin(now_ms)
+            .or_else(|| self.state.pods.why_no_fault_may_begin(now_ms))
             .or_else(|| self.missing_broker(now_ms))
             .or_else(|| self.missing_voter(now_ms))
             .or_else(|| self.missing_follower(now_ms))
@@ -388,7 +402,7 @@ impl Tracker {
         partitions
             .into_iter()
             .filter(|partition| !partition.replicas.iter().any(has_fault))
-            .find_map(|partition| self.state.stopped_replication(partition, now_ms))
+            .find_map(|partition| self.state.why_not_replicating(partition, now_ms))
     }
 
     pub(crate) fn missing_broker(&self, now_ms: u64) -> Option<String> {
@@ -401,9 +415,10 @@ impl Tracker {
         Some(format!("{} does not respond", self.state.name(id)))
     }
 
-    /// Brokers may share a process or a host. The judge has to know every disk that a fault has
-    /// destroyed.
-    fn bystander_is_down(&mut self, on: FaultOnNode, id: i32) {
+    /// Records that another node went down during a fault, as happens if brokers share a process or
+    /// a host. That refutes the fault, unless all brokers may be harmed and the fault destroys
+    /// nothing: the judge has to know every disk that a fault has destroyed.
+    fn record_bystander_down(&mut self, on: FaultOnNode, id: i32) {
         let tracked = self.faults.get_mut(&on).expect("the fault is not over");
         tracked.bystanders.insert(id);
         if !self.state.setup.may_harm_all || tracked.fault.destroys() != Destroys::Nothing {
@@ -435,6 +450,7 @@ impl Tracked {
         self.node == node || self.peers.contains(&node)
     }
 
+    /// Whether the target's process is expected to end, and nothing has shown that yet.
     fn awaits_exit(&self) -> bool {
         let has_happened =
             self.closed_ms.is_some() || self.confirmed_ms.is_some() || self.healed_ms.is_some();
@@ -519,6 +535,8 @@ impl Tracked {
         self.healed_ms.is_none() && self.fault.duty_cycle().is_none()
     }
 
+    /// Notes when the target became silent and when it returned. Fails if its outage is of another
+    /// kind than expected, or ends too early.
     fn check_outage(&mut self, state: &State) -> Result<(), String> {
         let node = &state.nodes[&self.node];
         let Some(outage) = self.outage else { return Ok(()) };
@@ -550,9 +568,9 @@ impl Tracked {
         }
     }
 
-    /// A broker that shuts down leaves its ISRs while it still responds; a crashed one leaves them
-    /// later. If the exit follows within a round trip, only the time since the last response
-    /// distinguishes the two.
+    /// Notes a handover, and fails if the fault should have been a crash. A broker that shuts down
+    /// leaves its ISRs while it still responds; a crashed one leaves them later. If the exit
+    /// follows within a round trip, only the time since the last response distinguishes the two.
     fn check_handover(&mut self, state: &State, now_ms: u64) -> Result<(), String> {
         let is_too_early_for_crash =
             state.setup.in_isr_after_crash_ms.is_some_and(|ms| now_ms < self.silent_from_ms + ms);
@@ -608,6 +626,7 @@ impl Tracked {
         Ok(())
     }
 
+    /// Fails if data is replicated across a confirmed cut for [`REPLICATION_GRACE_MS`].
     fn check_replication(&mut self, state: &State) -> Result<(), String> {
         let Some((link, Activity { last, .. })) = self.last_replication(state) else {
             return Ok(());
@@ -617,7 +636,7 @@ impl Tracked {
         }
         let ongoing = self.leak.filter(|leak| last.to_ms <= leak.to_ms + QUIET_MAX_MS);
         let from_ms = ongoing.map_or(last.to_ms, |leak| leak.from_ms);
-        self.leak = Some(Span { from_ms, ..last });
+        self.leak = Some(Span { from_ms, to_ms: last.to_ms });
         match last.to_ms >= from_ms + REPLICATION_GRACE_MS {
             true => Err(still_replicates(link, state)),
             false => Ok(()),

@@ -1,7 +1,7 @@
 //! Recognises what others do to the cluster (docs/decisions/0069-observed-events.md).
 //!
-//! In a watch, every disturbance of a node is an event. In a run with faults, only one that shows
-//! an intention is: a deleted pod, or a controlled shutdown between faults.
+//! In a watch, every disturbance of a node is an event. In a run with faults, only a deliberate one
+//! is an event: a deleted pod, or a controlled shutdown between faults.
 
 use super::state::{Node, State};
 use model::evidence;
@@ -13,7 +13,8 @@ const CALM_MS: u64 = 30_000;
 /// An election is seen at most so long after it has happened.
 const ELECTION_MS: u64 = 500;
 
-/// An event is named after its last sign in this order.
+/// An observation that shows a disturbance of a node. An event is named after the last of its signs
+/// in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Sign {
     Election,
@@ -25,24 +26,32 @@ enum Sign {
 }
 
 impl Sign {
-    /// The event's name, and the observation.
-    fn words(self) -> (&'static str, &'static str) {
+    fn event_name(self) -> &'static str {
         match self {
-            Sign::Election => ("election", "leadership moved to another broker"),
-            Sign::OutOfSync => ("isr-shrink", "it was not in sync"),
-            Sign::Silence => ("outage", "it did not respond"),
-            Sign::Exit => ("restart", "it refused connections"),
-            Sign::Shutdown => {
-                ("restart", "it had left its ISRs before, as in a controlled shutdown")
-            }
-            Sign::PodDeleted => ("pod-replacement", "its pod was deleted"),
+            Sign::Election => "election",
+            Sign::OutOfSync => "isr-shrink",
+            Sign::Silence => "outage",
+            Sign::Exit | Sign::Shutdown => "restart",
+            Sign::PodDeleted => "pod-replacement",
+        }
+    }
+
+    fn observation(self) -> &'static str {
+        match self {
+            Sign::Election => "leadership moved to another broker",
+            Sign::OutOfSync => "it was not in sync",
+            Sign::Silence => "it did not respond",
+            Sign::Exit => "it refused connections",
+            Sign::Shutdown => "it had left its ISRs before, as in a controlled shutdown",
+            Sign::PodDeleted => "its pod was deleted",
         }
     }
 }
 
+/// One disturbance of one node.
 #[derive(Clone, Debug)]
 pub struct Event {
-    /// From 1.
+    /// Events are numbered from 1.
     number: u32,
     node: String,
     signs: BTreeSet<Sign>,
@@ -53,14 +62,14 @@ pub struct Event {
 }
 
 impl Event {
-    /// `offset_ms`: the run's time at which the monitor started.
+    /// The event as the record of a fault. `offset_ms`: the run's time when the monitor started.
     pub fn record(&self, offset_ms: u64) -> FaultRecord {
-        let seen = Vec::from_iter(self.signs.iter().map(|sign| sign.words().1)).join(", ");
+        let seen = Vec::from_iter(self.signs.iter().map(|sign| sign.observation())).join(", ");
         let evidence = evidence!("observed", "not injected by highwater: {seen}", seen = seen);
         let ended_ms = self.ended_ms.map(|ms| ms + offset_ms);
         FaultRecord {
             id: self.number,
-            name: self.signs.last().expect("an event has a sign").words().0.into(),
+            name: self.signs.last().expect("an event has a sign").event_name().into(),
             recipe: None,
             role: Role::Node(self.node.clone()),
             partition: None,
@@ -90,15 +99,15 @@ struct Leader {
 #[derive(Debug, Default)]
 pub struct Events {
     pub is_watch: bool,
-    /// Each new state of an event.
+    /// A copy of an event for each time that it has begun, changed or ended.
     pub changes: Vec<Event>,
-    /// By node.
+    /// The events that have not ended, by node.
     open: BTreeMap<i32, Event>,
     count: u32,
     last_end_ms: Option<u64>,
-    /// By partition.
+    /// The last known leader of each partition of the run's topic.
     leaders: BTreeMap<u32, Leader>,
-    /// Since when nodes are down whose pods have not been listed since.
+    /// The nodes that went down after the last list of pods, each with the time.
     suspects: BTreeMap<i32, u64>,
 }
 
@@ -117,16 +126,17 @@ impl Events {
         self.open.values().next().map(|event| event.node.as_str())
     }
 
-    /// Why no fault may begin.
-    pub fn obstacle(&self, now_ms: u64) -> Option<String> {
+    /// No fault begins during an event or soon after it, or while one is suspected.
+    pub fn why_no_fault_may_begin(&self, now_ms: u64) -> Option<String> {
         let is_recent = self.last_end_ms.is_some_and(|ms| now_ms < ms + CALM_MS);
         let is_busy = is_recent || !self.open.is_empty() || !self.suspects.is_empty();
         is_busy.then(|| "another program or person is restarting nodes".into())
     }
 
+    /// Begins, continues and ends events according to the state. `has_faults`: a fault is not over.
     pub fn update(&mut self, state: &State, now_ms: u64, has_faults: bool) {
-        let is_needed = self.is_watch || !self.open.is_empty();
-        let partitions = if is_needed { state.partitions(now_ms) } else { Vec::new() };
+        let needs_partitions = self.is_watch || !self.open.is_empty();
+        let partitions = if needs_partitions { state.partitions(now_ms) } else { Vec::new() };
         for (id, node) in &state.nodes {
             let is_out = partitions
                 .iter()
@@ -140,12 +150,12 @@ impl Events {
             ];
             let seen = signs.into_iter().filter_map(|(sign, is_seen)| is_seen.then_some(sign));
             let signs = BTreeSet::from_iter(seen);
-            let begins = |sign: &Sign| match sign {
+            let begins_event = |sign: &Sign| match sign {
                 Sign::PodDeleted => true,
                 Sign::Shutdown => !has_faults,
                 _ => self.is_watch,
             };
-            if !self.involves(*id) && signs.iter().any(begins) {
+            if !self.involves(*id) && signs.iter().any(begins_event) {
                 let silent_ms = node.responses.map_or(now_ms, |responses| responses.last.to_ms);
                 // A fault may have silenced the node long before its pod was deleted.
                 let began_ms = match state.pods.undisturbed_ms.get(id) {
@@ -175,6 +185,7 @@ impl Events {
         }
     }
 
+    /// Adds these signs to the node's event. Without any, ends the event once the node responds.
     fn advance(&mut self, id: i32, node: &Node, signs: BTreeSet<Sign>, now_ms: u64) {
         let Some(event) = self.open.get_mut(&id) else { return };
         if !signs.is_empty() {
@@ -190,16 +201,17 @@ impl Events {
         }
     }
 
+    /// Adds an event for each broker that has lost a leadership and has no other event.
     fn note_elections(&mut self, state: &State, now_ms: u64) {
         let mut replaced = BTreeSet::new();
         for partition in state.partitions(now_ms) {
-            let now = Leader { id: partition.leader, epoch: partition.leader_epoch };
-            let known = self.leaders.entry(partition.partition).or_insert(now);
-            if now.epoch > known.epoch {
-                if now.id != known.id {
+            let current = Leader { id: partition.leader, epoch: partition.leader_epoch };
+            let known = self.leaders.entry(partition.partition).or_insert(current);
+            if current.epoch > known.epoch {
+                if current.id != known.id {
                     replaced.insert(known.id);
                 }
-                *known = now;
+                *known = current;
             }
         }
         replaced.retain(|id| state.is_broker(*id) && !self.involves(*id));
@@ -213,9 +225,10 @@ impl Events {
         }
     }
 
-    /// The nodes that are down, or were, and that no event explains. A broker can exit before the
-    /// deletion of its pod is seen, so that answer waits for the next list of pods.
-    pub fn unexplained(&mut self, down: Vec<i32>, state: &State, now_ms: u64) -> Vec<i32> {
+    /// Adds the nodes in `down` to the suspects, and takes the suspects that no event explains. A
+    /// broker can exit before the deletion of its pod is seen, so it is taken only after the next
+    /// list of pods.
+    pub fn take_unexplained(&mut self, down: Vec<i32>, state: &State, now_ms: u64) -> Vec<i32> {
         for id in down {
             self.suspects.entry(id).or_insert(now_ms);
         }

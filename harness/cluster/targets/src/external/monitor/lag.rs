@@ -23,21 +23,24 @@ struct LogEnd {
 /// How far the high watermark of one leader has followed its log end offset.
 #[derive(Debug, Default)]
 struct Lag {
+    /// The latest log end offset that the high watermark has reached.
     reached: Option<LogEnd>,
+    /// The log end offset that it has to reach next.
     awaited: Option<LogEnd>,
 }
 
 /// The replication of one partition, according to its leaders.
 #[derive(Debug, Default)]
 pub struct Replication {
-    /// By leader: a former one may not know of its successor.
+    /// The lag by leader. There can be several: a former leader may not know of its successor.
     lags: BTreeMap<i32, Lag>,
-    /// The other replicas are being added by a reassignment, and may lag for any time.
+    /// The replicas that were seen in the ISR. Any others are being added by a reassignment, and
+    /// may lag for any time.
     were_in_sync: BTreeSet<i32>,
 }
 
 impl Replication {
-    /// After a sample of this broker's offsets.
+    /// Applies a new sample of this broker's offsets.
     pub fn update(&mut self, broker: i32, node: &Node, partition: &Partition) {
         if partition.leader != broker {
             self.lags.remove(&broker);
@@ -60,8 +63,9 @@ impl Replication {
 }
 
 impl State {
-    /// Why no fault may begin, if no fault involves a replica of this partition.
-    pub(super) fn stopped_replication(&self, partition: &Partition, now_ms: u64) -> Option<String> {
+    /// Why the partition is not known to replicate. The caller ensures that no fault involves one
+    /// of its replicas.
+    pub(super) fn why_not_replicating(&self, partition: &Partition, now_ms: u64) -> Option<String> {
         let number = partition.partition;
         if partition.leader < 0 {
             return Some(format!("partition {number} has no leader"));

@@ -11,9 +11,11 @@ use running_time::{Instant, wait_for, wall_ms};
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_millis(100);
-/// Then another topic is tried, for twice as long: followers may wait longer between two fetches.
+/// The time limit of the first test. After it another topic is tried, for twice as long: followers
+/// may wait longer between two fetches.
 const FIRST_ATTEMPT: Duration = Duration::from_secs(10);
 const REPLICAS: usize = 3;
+const ACKS_ALL: i16 = -1;
 
 pub struct Prober {
     pub admin: Admin,
@@ -36,7 +38,8 @@ impl Prober {
             let began = Instant::now();
             let reach = self.probe(broker, &name, limit, stop);
             limit = if matches!(reach, Reach::NotFetched) { 2 * limit } else { FIRST_ATTEMPT };
-            if crate::external::delete(&mut self.admin, std::slice::from_ref(&name)).is_err() {
+            if crate::external::delete_topics(&mut self.admin, std::slice::from_ref(&name)).is_err()
+            {
                 left.push(name);
             }
             self.shared.record(began, Sample::Peers { broker, reach });
@@ -44,14 +47,16 @@ impl Prober {
         left
     }
 
+    /// Creates the topic `name` with this broker as its leader, and waits until the followers have
+    /// fetched a record.
     fn probe(&mut self, broker: i32, name: &str, limit: Duration, stop: &Stop) -> Reach {
-        let mut replicas = None;
+        let mut created = None;
         let Prober { admin, planned, brokers, .. } = self;
         let is_stopped = || stop.is_set();
         let mut attempt = || {
-            let replicas = match &replicas {
+            let replicas = match &created {
                 Some(replicas) => replicas,
-                None => replicas.insert(create(admin, name, planned, broker, brokers)?),
+                None => created.insert(create(admin, name, planned, broker, brokers)?),
             };
             replicate(admin, name, replicas)
         };
@@ -65,12 +70,14 @@ impl Prober {
     }
 }
 
-/// A creation that has timed out may have succeeded.
+/// Whether the cluster refuses the test. An existing topic is no refusal, because a creation that
+/// has timed out may have succeeded.
 fn is_refusal(error: &AdminError) -> bool {
     !error.is_retriable() && !error.has_code("TOPIC_ALREADY_EXISTS")
 }
 
-/// Returns the replicas, of which `leader` is the first.
+/// Creates the topic, with `min.insync.replicas=1` or, if the cluster refuses that, with the
+/// settings of `planned`. Returns the replicas, of which `leader` is the first.
 fn create(
     admin: &mut Admin,
     name: &str,
@@ -90,19 +97,21 @@ fn create(
     Ok(placement.concat())
 }
 
+/// Appends a record to the topic, and checks that every follower has one.
 fn replicate(admin: &mut Admin, name: &str, replicas: &[i32]) -> Result<Reach, AdminError> {
+    let (leader, followers) = (replicas[0], &replicas[1..]);
     let describe = |admin: &mut Admin| {
-        let topic = admin.topic_known_to(replicas[0], name);
+        let topic = admin.topic_known_to(leader, name);
         topic.map(|topic| topic.and_then(|mut topic| topic.partitions.pop()))
     };
     let Some(partition) = describe(admin)? else { return Ok(Reach::NotFetched) };
     if partition.replicas != replicas {
         return Ok(Reach::Unknown("the cluster ignores the assignment of replicas".into()));
     }
-    admin.append(replicas[0], name, -1, wall_ms())?;
+    admin.append(leader, name, ACKS_ALL, wall_ms())?;
     // The leader also acknowledges a record after it has removed its followers from the ISR. An
     // earlier record of this topic suffices: a cluster may acknowledge before its followers fetch.
-    for follower in &replicas[1..] {
+    for follower in followers {
         // Not every implementation reports the offsets of followers.
         let ends = admin.offsets(*follower, name, &[0], OffsetSpec::LogEnd).unwrap_or_default();
         if ends.into_iter().any(|(_, end)| end.is_ok_and(|(end, _)| end == 0)) {

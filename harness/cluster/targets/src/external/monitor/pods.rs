@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// No fault begins if the last list is older.
 const FRESH_MS: u64 = 10_000;
-/// An update that was requested during a fault waits for the same pod as the next fault does.
-/// Strimzi 1.2 deleted a pod within 1.4 s after that one was ready.
+/// How long a Kubernetes operator may act first after a broker has returned. An update that was
+/// requested during a fault waits for the same pod as the next fault does. Strimzi 1.2 deleted a
+/// pod within 1.4 s after that one was ready.
 const OPERATOR_FIRST_MS: u64 = 5_000;
 
-/// By node id.
+/// The pods by node id, or why they cannot be listed.
 pub type Listed = Result<PodList<i32>, String>;
 
-/// Makes one request for each namespace.
+/// Lists the pods of these nodes, with one request for each namespace.
 pub fn list(targets: &[(String, HookTarget)]) -> Listed {
     let (mut by_name, mut own_deletions) = (BTreeMap::new(), BTreeSet::new());
     for (node, target) in targets {
@@ -26,6 +27,7 @@ pub fn list(targets: &[(String, HookTarget)]) -> Listed {
     Ok(PodList { pods: pods.collect(), own_deletions })
 }
 
+/// What the lists have shown so far.
 #[derive(Debug, Default)]
 pub struct Pods {
     /// When the last list was requested. `None`: no node is a pod.
@@ -36,9 +38,10 @@ pub struct Pods {
     pub undisturbed_ms: BTreeMap<i32, u64>,
     /// The last pod that was seen of each node.
     uids: BTreeMap<i32, String>,
+    /// Why the last list has failed.
     error: Option<String>,
-    /// The operator's turn lasts until a list of this time.
-    awaited_ms: u64,
+    /// The operator may act first until a list is requested at or after this time.
+    operators_turn_until_ms: u64,
 }
 
 impl Pods {
@@ -69,17 +72,17 @@ impl Pods {
         }
     }
 
-    /// For a broker that has returned from a fault. Lets a waiting operator act first.
+    /// Lets a waiting operator act first. Is called when a broker has returned from a fault.
     pub fn yield_to_operator(&mut self) {
-        self.awaited_ms = self.listed_ms.unwrap_or(0) + OPERATOR_FIRST_MS;
+        self.operators_turn_until_ms = self.listed_ms.unwrap_or(0) + OPERATOR_FIRST_MS;
     }
 
     pub fn is_operators_turn(&self) -> bool {
-        self.listed_ms.is_some_and(|ms| ms < self.awaited_ms)
+        self.listed_ms.is_some_and(|ms| ms < self.operators_turn_until_ms)
     }
 
-    /// Why no fault may begin.
-    pub fn obstacle(&self, now_ms: u64) -> Option<String> {
+    /// A fault needs a list that has succeeded and is recent.
+    pub fn why_no_fault_may_begin(&self, now_ms: u64) -> Option<String> {
         let listed_ms = self.listed_ms?;
         let why = match &self.error {
             Some(error) => error.as_str(),

@@ -11,8 +11,8 @@ use std::time::Duration;
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const IDLE_INTERVAL: Duration = Duration::from_millis(200);
 const FAULT_INTERVAL: Duration = Duration::from_millis(80);
-/// In a controlled shutdown, a broker may respond for only a few milliseconds after it has left the
-/// ISRs.
+/// The pause for a broker that is about to exit. In a controlled shutdown, it may respond for only
+/// a few milliseconds after it has left the ISRs.
 const EXIT_INTERVAL: Duration = Duration::from_millis(1);
 
 pub fn poll_quorum(mut admin: Admin, shared: &Shared, stop: &Stop) {
@@ -38,20 +38,21 @@ impl BrokerPoller {
             let partitions = match self.sampler.partitions() {
                 Ok(partitions) => Some(partitions),
                 Err(AdminError::Broker { .. }) => Some(Vec::new()),
-                // The broker runs, so this must not confirm a fault.
+                // A broker that refuses the login is running, so this must not confirm a fault.
                 Err(AdminError::Login { .. }) if stop.sleep(IDLE_INTERVAL) => Some(Vec::new()),
                 Err(_) => None,
             };
             let interval = match partitions {
                 Some(partitions) => {
                     has_closed = false;
-                    self.responded(sent, &partitions)
+                    self.record_response(sent, &partitions)
                 }
                 None => {
-                    if sent.elapsed() < REQUEST_TIMEOUT.mul_f32(0.95) {
+                    let failed_before_timeout = sent.elapsed() < REQUEST_TIMEOUT.mul_f32(0.95);
+                    if failed_before_timeout {
                         self.shared.record(sent, Sample::Closed { broker: self.broker });
-                        // Only a second failure shows an exit. The request below may wait at a
-                        // stalled broker until this one has restarted.
+                        // Only a second failure shows an exit, so the request is repeated at once.
+                        // `refresh_address` may wait at a stalled broker until this one is back.
                         if !has_closed {
                             has_closed = true;
                             continue;
@@ -71,8 +72,9 @@ impl BrokerPoller {
         }
     }
 
-    /// Records a response, and returns the time until the next request.
-    fn responded(&mut self, sent: Instant, partitions: &[Partition]) -> Duration {
+    /// Records a response and, unless the broker is about to exit, its offsets. Returns the time
+    /// until the next request.
+    fn record_response(&mut self, sent: Instant, partitions: &[Partition]) -> Duration {
         let broker = self.broker;
         self.shared.record(sent, Sample::Metadata { broker, partitions: partitions.to_vec() });
         let interval = match self.shared.lock().attention(broker) {

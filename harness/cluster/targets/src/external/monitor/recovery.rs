@@ -23,14 +23,16 @@ impl Tracker {
     pub fn recovery(&mut self, now_ms: u64, on: FaultOnNode) -> Recovery {
         let Some(tracked) = self.faults.get(&on) else { return Recovery::Complete(Vec::new()) };
         let node = &self.state.nodes[&on.node_id];
-        // The node stays within the damage limit by the other fault.
+        // If the node has another fault, that one keeps it counted against the damage limit.
         let has_other = self.unhealed().any(|other| other.node == on.node_id);
         if has_other || node.responses.is_none() {
             return Recovery::Complete(Vec::new());
         }
         let healed_ms = tracked.healed_ms.unwrap_or(now_ms);
-        let is_up = node.closed == 0 && node.is_up(now_ms) && node.has_responded_since(healed_ms);
-        let is_up = is_up && tracked.bystanders.iter().all(|id| self.state.nodes[id].is_up(now_ms));
+        let has_returned =
+            node.closed == 0 && node.is_up(now_ms) && node.has_responded_since(healed_ms);
+        let is_up =
+            has_returned && tracked.bystanders.iter().all(|id| self.state.nodes[id].is_up(now_ms));
         let progress = &mut self.faults.get_mut(&on).expect("it was found").progress;
         if !is_up {
             *progress = Progress::default();
@@ -38,9 +40,9 @@ impl Tracker {
         }
         let up_ms = *progress.up_ms.get_or_insert(now_ms);
         // This comes first in any case, because it records the offsets that have to be reached.
-        let behind = self.unreplicated(on, up_ms);
-        let missing = self.missing_broker(now_ms).or_else(|| self.out_of_sync(on, up_ms));
-        if let Some(why) = missing.or(behind).or_else(|| self.unreached(now_ms)) {
+        let behind = self.check_replication(on, up_ms);
+        let missing = self.missing_broker(now_ms).or_else(|| self.why_out_of_sync(on, up_ms));
+        if let Some(why) = missing.or(behind).or_else(|| self.check_peers(now_ms)) {
             return Recovery::CatchingUp(why);
         }
         let tracked = &self.faults[&on];
@@ -51,8 +53,9 @@ impl Tracker {
         }
     }
 
-    /// Of faults that overlap, the last one waits for the tests of all their targets.
-    fn unreached(&mut self, now_ms: u64) -> Option<String> {
+    /// Makes the tests of peers due, and says which broker has not passed its test yet. Of faults
+    /// that overlap, the last one waits for the tests of all their targets.
+    fn check_peers(&mut self, now_ms: u64) -> Option<String> {
         if self.unhealed().next().is_some() {
             return None;
         }
@@ -69,7 +72,7 @@ impl Tracker {
     }
 
     /// A replica that the fault has taken out of an ISR, according to any broker.
-    fn out_of_sync(&self, on: FaultOnNode, up_ms: u64) -> Option<String> {
+    fn why_out_of_sync(&self, on: FaultOnNode, up_ms: u64) -> Option<String> {
         let (state, tracked) = (&self.state, &self.faults[&on]);
         let viewers: Vec<_> =
             self.bystanders().chain([on.node_id]).map(|id| &state.nodes[&id]).collect();
@@ -93,9 +96,10 @@ impl Tracker {
         ))
     }
 
-    /// A partition whose records are not replicated. After a short fault the ISR is full, whether
-    /// or not it was healed.
-    fn unreplicated(&mut self, on: FaultOnNode, up_ms: u64) -> Option<String> {
+    /// Records the log end offsets that have to be replicated, and says which partition has not
+    /// reached its offset. The ISR cannot show that: after a short fault it is full, whether or not
+    /// the fault was healed.
+    fn check_replication(&mut self, on: FaultOnNode, up_ms: u64) -> Option<String> {
         if self.unhealed().next().is_some() {
             return None;
         }
@@ -115,6 +119,7 @@ impl Tracker {
         Some(format!("the followers of partition {partition} have not caught up with {leader}"))
     }
 
+    /// The evidence about a fault from which the cluster has recovered.
     fn summary(&self, tracked: &Tracked, healed_ms: u64, now_ms: u64) -> Vec<EvidenceItem> {
         let mut evidence = Vec::new();
         let restarted_ms = tracked.restarted.get(&tracked.node);

@@ -12,14 +12,15 @@ use std::collections::{BTreeMap, BTreeSet};
 const DOWN_AFTER_MS: u64 = 3_000;
 /// The same for its first response, which also needs a connection and a login.
 const FIRST_RESPONSE_MS: u64 = 10_000;
-/// Longer than an election, and a request for the quorum's state that a stalled broker has delayed.
+/// A dedicated controller counts as down after this time. It is longer than an election, and a
+/// request for the quorum's state that a stalled broker has delayed.
 pub const CONTROLLER_DOWN_MS: u64 = 8_000;
 /// A voter's fetch waits for so long if there are no records (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
 const QUORUM_FETCH_MS: u64 = 500;
 /// A fault begins only if every voter is known to have fetched within this time.
 const VOTER_FRESH_MS: u64 = 1_500;
 
-/// By partition of the run's topic.
+/// An offset for each partition of the run's topic.
 pub type Offsets = admin::PartitionOffsets;
 
 /// The period within which something happened.
@@ -52,7 +53,8 @@ pub enum Sample {
     Closed {
         broker: i32,
     },
-    /// It changes no state, but lets time pass for the rules while no broker responds.
+    /// A request timed out. This changes no state, but lets time pass for the rules while no broker
+    /// responds.
     TimedOut,
     Quorum(QuorumState),
     Pods(Listed),
@@ -79,13 +81,14 @@ pub struct Peers {
     pub untested: BTreeSet<i32>,
     /// Since when the cluster has recovered in every other respect.
     pub due_ms: Option<u64>,
+    /// The error with which the cluster has refused a test.
     pub refusal: Option<String>,
 }
 
 impl Peers {
     /// The broker to test now.
     pub fn due(&self) -> Option<i32> {
-        self.due_ms.and(self.untested.first().copied())
+        if self.due_ms.is_some() { self.untested.first().copied() } else { None }
     }
 
     fn apply(&mut self, span: Span, broker: i32, reach: Reach) {
@@ -110,6 +113,7 @@ pub struct Activity {
 }
 
 impl Activity {
+    /// The activity after a new occurrence within `last`.
     fn after(before: Option<&Activity>, last: Span, period_min_ms: u64) -> Activity {
         let period_ms = before.map_or(0, |before| last.to_ms.saturating_sub(before.last.to_ms));
         Activity { last, period_ms: period_ms.max(period_min_ms) }
@@ -120,12 +124,14 @@ impl Activity {
     }
 }
 
+/// What the samples have shown of one node.
 #[derive(Debug, Default)]
 pub struct Node {
-    /// Of a dedicated controller: its fetches from the quorum's leader.
+    /// A broker's responses, or a dedicated controller's fetches from the quorum's leader.
     pub responses: Option<Activity>,
     /// The number of connections that were closed or refused since the last response.
     pub closed: u32,
+    /// The run's topic, according to this broker.
     pub partitions: Vec<Partition>,
     pub log_ends: Offsets,
     pub watermarks: Offsets,
@@ -146,7 +152,7 @@ impl Node {
         offsets.is_some_and(|(watermark, log_end)| *watermark >= offset.min(*log_end))
     }
 
-    /// A single closed connection may be the network's fault.
+    /// Whether its process has ended. A single closed connection may be the network's fault.
     pub fn has_exited(&self) -> bool {
         self.closed >= 2
     }
@@ -168,11 +174,13 @@ pub struct State {
     pub nodes: BTreeMap<i32, Node>,
     /// Replication of the run's topic, and of the metadata log.
     pub links: BTreeMap<Link, Activity>,
+    /// The last [`Sample::OutOfSync`], and when it was taken.
     pub out_of_sync: (Span, BTreeSet<Link>),
-    /// By partition of the run's topic.
+    /// The replication of each partition of the run's topic.
     pub replication: BTreeMap<u32, Replication>,
     pub peers: Peers,
     pub pods: Pods,
+    /// The last description of the quorum, and when it was taken.
     quorum: (Span, QuorumState),
     /// The last sample at which no broker was up, and so none could describe the quorum.
     total_outage_ms: u64,
@@ -232,6 +240,7 @@ impl State {
         let mut newest = BTreeMap::new();
         for (viewer, node) in viewers {
             for partition in &node.partitions {
+                // The newest leader epoch wins, and within an epoch the leader's own view.
                 let rank = (partition.leader_epoch, partition.leader == *viewer);
                 if newest.get(&partition.partition).is_none_or(|(known, _)| rank > *known) {
                     newest.insert(partition.partition, (rank, partition));
@@ -292,12 +301,13 @@ impl State {
         let mut active = BTreeSet::new();
         for Partition { partition, leader, isr, .. } in &node.partitions {
             let has_grown = |before: &Offsets, now: &Offsets| {
-                before.get(partition).is_some_and(|before| now.get(partition) > Some(before))
+                before.get(partition).zip(now.get(partition)).is_some_and(|(old, new)| new > old)
             };
             if has_grown(&node.log_ends, &log_ends) {
                 active.insert(Link { follower: broker, leader: *leader });
             }
-            // The only sign of a follower that is cut off from this machine.
+            // If a follower is cut off from this machine, only the leader's high watermark shows
+            // that it fetches.
             if self.setup.has_isr && has_grown(&node.watermarks, &watermarks) {
                 let is_silent =
                     |id: &&i32| self.nodes.get(id).is_some_and(|known| !known.is_up(span.to_ms));
@@ -306,7 +316,7 @@ impl State {
             }
         }
         let grown = Span { from_ms: node.offsets_ms, ..span };
-        active.into_iter().for_each(|link| self.replicated(link, grown, 0));
+        active.into_iter().for_each(|link| self.record_replication(link, grown, 0));
         let node = self.nodes.entry(broker).or_default();
         node.log_ends = log_ends;
         node.watermarks = watermarks;
@@ -318,8 +328,8 @@ impl State {
     }
 
     fn apply_quorum(&mut self, span: Span, quorum: QuorumState) {
-        let (Span { from_ms, .. }, before) = std::mem::take(&mut self.quorum);
-        let fetched = Span { from_ms, ..span };
+        let (span_before, before) = std::mem::take(&mut self.quorum);
+        let fetched = Span { from_ms: span_before.from_ms, to_ms: span.to_ms };
         for (id, fetch_ms) in &quorum.last_fetch_ms {
             // The times of two epochs may come from the clocks of two leaders.
             let has_fetched = quorum.epoch == before.epoch
@@ -327,7 +337,7 @@ impl State {
             if !has_fetched {
                 continue;
             }
-            self.replicated(
+            self.record_replication(
                 Link { follower: *id, leader: quorum.leader },
                 fetched,
                 QUORUM_FETCH_MS,
@@ -340,7 +350,7 @@ impl State {
         self.quorum = (span, quorum);
     }
 
-    fn replicated(&mut self, link: Link, span: Span, period_min_ms: u64) {
+    fn record_replication(&mut self, link: Link, span: Span, period_min_ms: u64) {
         self.links.insert(link, Activity::after(self.links.get(&link), span, period_min_ms));
     }
 }

@@ -75,6 +75,7 @@ fn failure(name: &str, raw: RawFailure) -> Result<Failure, String> {
     Ok(Failure { name: name.into(), column, per_year, lasts_s: raw.lasts.map(seconds) })
 }
 
+/// Parses a number, or a range such as `2..6`.
 fn frequency(value: &Value) -> Option<Bounds> {
     let text = value.as_str().map_or_else(|| value.to_string(), String::from);
     let (min, max) = text.split_once("..").unwrap_or((&text, &text));
@@ -82,7 +83,7 @@ fn frequency(value: &Value) -> Option<Bounds> {
     ((0.0..=max).contains(&min) && max > 0.0 && max <= YEAR_S).then(|| Bounds::between(min, max))
 }
 
-/// The sign is required: 0.999 could be a fraction.
+/// Parses a share such as `99.99%`. The sign is required: 0.999 could be a fraction.
 fn percent(value: &Value) -> Option<f64> {
     let number: f64 = value.as_str()?.strip_suffix('%')?.trim().parse().ok()?;
     (number > 0.0 && number < 100.0).then_some(number)

@@ -1,9 +1,11 @@
 //! The failures that have a shipped recipe, and how each recipe differs from the real failure.
 
 pub struct Kind {
+    /// Its key in the `[failures]` of the user's file.
     pub name: &'static str,
+    /// The recipe that stands for it, which names a column of the comparison.
     pub column: &'static str,
-    /// Continues a sentence that begins with the column.
+    /// How the recipe differs from it. This continues a sentence that begins with the column.
     pub bias: &'static str,
 }
 

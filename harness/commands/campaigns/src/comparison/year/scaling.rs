@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 pub struct Scaling<'a> {
     pub failure: &'a Failure,
     pub assumptions: &'a Assumptions,
+    /// What the report says about the figures so far, such as why one is unknown.
     pub remarks: BTreeSet<&'static str>,
 }
 
@@ -17,17 +18,18 @@ impl Scaling<'_> {
     /// The downtime in seconds, and the lost records.
     pub fn scale(&mut self, trial: &Trial) -> (Figure, Figure) {
         let Some(course) = trial.course else {
-            let unknown = self.unknown("a trial did not finish, or its files are missing");
+            let unknown = self.note_unknown("a trial did not finish, or its files are missing");
             return (unknown, unknown);
         };
         let downtime_s = match trial.outage_ms {
             Some(_) => self.downtime_s(&course),
-            None => self.unknown("a trial did not go as planned"),
+            None => self.note_unknown("a trial did not go as planned"),
         };
         (downtime_s, self.lost(trial, &course))
     }
 
-    pub fn unknown(&mut self, why: &'static str) -> Figure {
+    /// Adds the reason to the remarks, and returns an unknown figure.
+    pub fn note_unknown(&mut self, why: &'static str) -> Figure {
         self.remarks.insert(why);
         Figure::Unknown
     }
@@ -48,28 +50,28 @@ impl Scaling<'_> {
                 self.remarks.insert("partitions are offline until an operator acts");
                 Figure::Known(delay_s)
             }
-            None => self.unknown("partitions are offline until an operator acts; state `operator`"),
+            None => {
+                self.note_unknown("partitions are offline until an operator acts; state `operator`")
+            }
         })
     }
 
     fn lost(&mut self, trial: &Trial, course: &Course) -> Figure {
-        // In seconds of the whole load.
+        // The loss is expressed in seconds of the whole load, so that it applies to another rate.
         let measured_s = trial.lost.lower_bound() as f64
             / course.records_per_s
             / failures_per_trial(&self.failure.column);
-        let share = Bounds::exactly((measured_s / seconds(course.fault_ms.max(1))).min(1.0));
-        let extension_s = self.extension_s(course.loss_end, course).times(share);
+        let lost_share = Bounds::exactly((measured_s / seconds(course.fault_ms.max(1))).min(1.0));
+        let extension_s = self.extension_s(course.loss_end, course).times(lost_share);
         let rate = Bounds::exactly(self.assumptions.records_per_s as f64);
         let lost = Figure::Known(Bounds::exactly(measured_s))
             .times(self.shortening(course.loss_end, course))
             .plus(extension_s)
             .times(rate);
-        lost.plus(self.unknown(match trial {
-            Trial { verdict: VerdictKind::Broken, .. } => "the cluster broke a promise",
-            Trial { outcome: Outcome::LogLost, .. } => "a partition loses all that it retains",
-            _ if !trial.lost.is_known() => "not all lost records of a trial could be counted",
-            _ => return lost,
-        }))
+        match why_loss_may_be_greater(trial) {
+            Some(why) => lost.plus(self.note_unknown(why)),
+            None => lost,
+        }
     }
 
     /// The part of an outage or a loss that remains if the failure is shorter than the fault. The
@@ -92,10 +94,10 @@ impl Scaling<'_> {
             (End::Independent | End::WithFailover | End::AfterFailover, _) => {
                 Figure::Known(Bounds::default())
             }
-            (End::NotObserved, _) => self.unknown("an outage had not ended when the load did"),
-            (_, None) => {
-                self.unknown("the outage or loss lasted until the fault was healed; state `lasts`")
-            }
+            (End::NotObserved, _) => self.note_unknown("an outage had not ended when the load did"),
+            (_, None) => self.note_unknown(
+                "the outage or loss lasted until the fault was healed; state `lasts`",
+            ),
             (End::WithFault, Some(extension_s)) => {
                 self.remarks.insert("the outage or loss lasts as long as the failure");
                 Figure::Known(extension_s)
@@ -116,6 +118,15 @@ impl Scaling<'_> {
                 Figure::Known(Bounds { max, ..Bounds::default() })
             }
         }
+    }
+}
+
+fn why_loss_may_be_greater(trial: &Trial) -> Option<&'static str> {
+    match trial {
+        Trial { verdict: VerdictKind::Broken, .. } => Some("the cluster broke a promise"),
+        Trial { outcome: Outcome::LogLost, .. } => Some("a partition loses all that it retains"),
+        _ if !trial.lost.is_known() => Some("not all lost records of a trial could be counted"),
+        _ => None,
     }
 }
 

@@ -92,7 +92,7 @@ pub fn with_recipe(steps: &str, name: &str) -> Option<String> {
     let recipe = recipes.first_mut()?.as_table_mut()?;
     recipe.remove("until");
     recipe.insert("from".into(), "500ms".into());
-    // The episodes of the round that begins with it have the former name.
+    // It is renamed, because a round that begins with it gives its own episodes the same names.
     recipe.insert("name".into(), "opening".into());
     table.get_mut("time")?.as_table_mut()?.insert("run".into(), "15s".into());
     Some(table.to_string())

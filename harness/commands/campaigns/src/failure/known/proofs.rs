@@ -1,6 +1,10 @@
 //! For each known finding, the traces that its mechanism leaves on the violation's partition.
+//!
+//! Each public function returns whether the run shows what its comment states, or `None` if the run
+//! lacks the records to tell.
 
 use crate::failure::evidence::*;
+use model::cluster::PartitionState;
 use model::fault::{Destroys, FaultRecord};
 use model::loss_timeline::{ElectedFrom, LogEvent, Removal};
 use reports::Violation;
@@ -18,11 +22,20 @@ pub fn removed_replica_elected(violation: &Violation, run: &Evidence) -> Option<
     };
     let elected = run.brokers.get(leader.as_ref()?)?;
     let states = run.states(violation.partition?);
-    let before = states.iter().rev().skip_while(|state| state.leader_epoch >= *leader_epoch);
+    let before = states_before(*leader_epoch, &states);
     let mut eligible = before.take_while(|state| state.elr.contains(elected));
     Some(eligible.any(|state| !state.replicas.contains(elected)))
 }
 
+/// The states before the election with this leader epoch, newest first.
+fn states_before<'a>(
+    leader_epoch: i32,
+    states: &[&'a PartitionState],
+) -> impl Iterator<Item = &'a PartitionState> {
+    states.iter().copied().rev().skip_while(move |state| state.leader_epoch >= leader_epoch)
+}
+
+/// The ISR is empty, and the ELR has only brokers that are no replicas.
 pub fn only_removed_replicas_eligible(violation: &Violation, run: &Evidence) -> Option<bool> {
     let last = run.states(violation.partition?).pop()?;
     let are_removed = last.elr.iter().all(|id| !last.replicas.contains(id));
@@ -38,10 +51,10 @@ pub fn wiped_during_isr_change(violation: &Violation, run: &Evidence) -> Option<
         return Some(false);
     };
     let (id, states) = (run.brokers.get(elected)?, run.states(violation.partition?));
-    let before = states.iter().rev().skip_while(|state| state.leader_epoch >= *leader_epoch);
+    let before = states_before(*leader_epoch, &states);
     let joined_ms =
         before.take_while(|state| state.isr.contains(id)).map(|state| state.at_ms).min()?;
-    Some(holds(run, "alter-partition").any(|hold| {
+    Some(held_requests(run, "alter-partition").any(|hold| {
         let mut wipes = run.confirmed("wipe").filter(|wipe| wipe.nodes.contains(elected));
         wipes.any(|wipe| (hold.confirmed_ms..hold.healed_ms).contains(&wipe.asked_ms))
             && hold.healed_ms.is_some_and(|at_ms| at_ms.abs_diff(joined_ms) <= SLACK_MS)
@@ -56,11 +69,12 @@ pub fn last_replica_destroyed(violation: &Violation, run: &Evidence) -> Option<b
         return Some(false);
     };
     let (id, states) = (run.brokers.get(elected)?, run.states(violation.partition?));
-    let before = states.iter().rev().skip_while(|state| state.leader_epoch >= *leader_epoch);
+    let before = states_before(*leader_epoch, &states);
     let in_sync = Vec::from_iter(before.take_while(|state| state.isr.contains(id)));
     // No broker may have been reachable to report the last change before the election.
     let after = states.iter().find(|state| state.leader_epoch == *leader_epoch);
-    let is_alone = after.iter().chain(in_sync.first()).any(|state| state.isr == [*id]);
+    let is_alone = after.is_some_and(|state| state.isr == [*id])
+        || in_sync.first().is_some_and(|state| state.isr == [*id]);
     let during_ms = in_sync.last()?.at_ms..=at_ms.unwrap_or(u64::MAX);
     Some(is_alone && has_lost_data(run, elected, during_ms))
 }
@@ -95,18 +109,20 @@ fn has_lost_data(run: &Evidence, node: &str, times_ms: RangeInclusive<u64>) -> b
     })
 }
 
+/// The producer's first batch skips the sequence numbers of the lost records.
 pub fn sequences_skipped(violation: &Violation, _: &Evidence) -> Option<bool> {
     Some(matches!(violation.timeline?.removal.as_ref()?, Removal::SkippedSequences { .. }))
 }
 
-fn holds<'a>(run: &'a Evidence<'a>, api: &str) -> impl Iterator<Item = &'a FaultRecord> {
+/// The confirmed faults that held a request of this API.
+fn held_requests<'a>(run: &'a Evidence<'a>, api: &str) -> impl Iterator<Item = &'a FaultRecord> {
     let has_api = move |fault: &&FaultRecord| {
         fault.parameters.get("api").is_some_and(|held_api| held_api == api)
     };
     run.confirmed("hold-request").filter(has_api)
 }
 
-/// The late request had a response without an error.
+/// Whether the held request had a response without an error.
 fn was_accepted(hold: &FaultRecord) -> bool {
     hold.response_codes().any(|codes| codes.iter().all(|code| *code == 0))
 }
@@ -117,8 +133,9 @@ pub fn end_txn_released(violation: &Violation, run: &Evidence) -> Option<bool> {
     let sends = finding.evidence.iter().filter(|step| step.what == "send").map(|step| step.at_ms);
     let times: Vec<u64> = sends.chain(finding.last_ack_ms).collect();
     let is_near = |released_ms: u64| times.iter().all(|at| at.abs_diff(released_ms) <= SLACK_MS);
-    let mut releases =
-        holds(run, "end-txn").filter(|hold| was_accepted(hold)).filter_map(|fault| fault.healed_ms);
+    let mut releases = held_requests(run, "end-txn")
+        .filter(|hold| was_accepted(hold))
+        .filter_map(|fault| fault.healed_ms);
     let removal = violation.timeline.and_then(|timeline| timeline.removal.as_ref());
     let is_removed = matches!(removal, Some(Removal::Election { .. } | Removal::LogStart { .. }));
     Some(!times.is_empty() && !is_removed && releases.any(is_near))
@@ -135,26 +152,27 @@ pub fn marker_skipped(violation: &Violation, run: &Evidence) -> Option<bool> {
 
 /// The follower refused a batch that begins below the leader's log start offset.
 pub fn batch_across_log_start(violation: &Violation, run: &Evidence) -> Option<bool> {
-    let starts = run.logged(START_RAISED, violation.partition?);
+    let raises = run.logged(START_RAISED, violation.partition?);
     fetchers_failed(violation, run, |text| {
-        let first = number_after(text, ". First offset ");
-        let next = number_after(text, " is less than the next offset ");
-        let mut starts = starts.iter().map(|entry| number_after(&entry.text, START_RAISED));
-        first.is_some() && starts.any(|start| first < start && start <= next)
+        let Some(first) = number_after(text, ". First offset ") else { return false };
+        let Some(next) = number_after(text, " is less than the next offset ") else { return false };
+        raises.iter().copied().filter_map(new_log_start).any(|start| first < start && start <= next)
     })
 }
 
+/// The follower's fetcher failed while it flushed an index.
 pub fn index_sync_failed(violation: &Violation, run: &Evidence) -> Option<bool> {
     fetchers_failed(violation, run, |text| {
         text.contains("UncheckedIOException") && text.contains("AbstractIndex.flush")
     })
 }
 
-/// Whether every replica outside the ISR stopped fetching from the last leader with such an error.
+/// Whether every replica outside the ISR stopped fetching from the last leader with an error whose
+/// text `is_expected` accepts.
 fn fetchers_failed(
     violation: &Violation,
     run: &Evidence,
-    is_such: impl Fn(&str) -> bool,
+    is_expected: impl Fn(&str) -> bool,
 ) -> Option<bool> {
     let (states, errors) =
         (run.states(violation.partition?), run.logged(FETCHER_FAILED, violation.partition?));
@@ -166,15 +184,17 @@ fn fetchers_failed(
         states.iter().rfind(|state| state.leader != last.leader).map_or(0, |state| state.at_ms);
     Some(last.replicas.iter().filter(|id| !last.isr.contains(id)).all(|id| {
         let error = errors.iter().rfind(|entry| entry.broker == *id);
-        error.is_some_and(|error| error.at_ms >= since_ms && is_such(&error.text))
+        error.is_some_and(|error| error.at_ms >= since_ms && is_expected(&error.text))
     }))
 }
 
+/// Retention by size removed the records during an outage of the store with failed uploads.
 pub fn deleted_after_failed_uploads(violation: &Violation, run: &Evidence) -> Option<bool> {
     deleted_by_size(violation, run, UPLOAD_FAILED)
 }
 
-/// Segments below the log start offset are left from a failed deletion.
+/// Retention by size removed the records during an outage of the store, while segments below the
+/// log start offset were left from a failed deletion.
 pub fn deleted_after_failed_deletions(violation: &Violation, run: &Evidence) -> Option<bool> {
     deleted_by_size(violation, run, BELOW_START)
 }
@@ -186,21 +206,22 @@ fn deleted_by_size(violation: &Violation, run: &Evidence, message: &str) -> Opti
     let Removal::LogStart { .. } = violation.timeline?.removal.as_ref()? else {
         return Some(false);
     };
-    let [starts, breaches, others] =
+    let [raises, breaches, with_message] =
         [START_RAISED, OVER_SIZE, message].map(|message| run.logged(message, partition));
-    let is_explained = |raised: &&LogEntry| {
+    let is_explained = |raised: &LogEntry| {
         breaches.iter().any(|breach| breach.at_ms.abs_diff(raised.at_ms) <= SLACK_MS)
             && run.confirmed("store-unavailable").any(|outage| {
-                is_during(raised, outage) && others.iter().any(|other| is_during(other, outage))
+                is_during(raised, outage)
+                    && with_message.iter().any(|entry| is_during(entry, outage))
             })
     };
     Some([finding.first_offset?, finding.last_offset?].into_iter().all(|offset| {
-        let passes = |entry: &&&LogEntry| number_after(&entry.text, START_RAISED) > Some(offset);
-        starts.iter().find(passes).is_some_and(is_explained)
+        let passes = |raise: &&LogEntry| new_log_start(raise).is_some_and(|start| start > offset);
+        raises.iter().copied().find(passes).is_some_and(is_explained)
     }))
 }
 
-/// Or in the rounds of retention that directly follow it.
+/// Whether the entry was logged during the outage, or in the retention checks directly after it.
 fn is_during(entry: &LogEntry, outage: &FaultRecord) -> bool {
     outage.asked_ms <= Some(entry.at_ms)
         && outage.cleared_ms.is_none_or(|cleared_ms| entry.at_ms <= cleared_ms + 5 * SLACK_MS)
@@ -242,17 +263,22 @@ pub fn log_start_moved_during_search(violation: &Violation, run: &Evidence) -> O
     if raises.iter().any(|raise| during.contains(&raise.at_ms)) {
         return Some(true);
     }
-    let offset = |raise: &LogEntry| number_after(&raise.text, START_RAISED);
-    let earlier = raises.iter().filter(|raise| raise.at_ms < answered_ms);
-    let highest = earlier.filter_map(|raise| offset(raise)).max();
+    let earlier = raises.iter().copied().filter(|raise| raise.at_ms < answered_ms);
+    let Some(highest) = earlier.filter_map(new_log_start).max() else { return Some(false) };
     // Only a leader gives this reason.
     let is_by_leader = |raise: &LogEntry| raise.text.contains("due to segment deletion");
     let mut later = raises.iter().filter(|raise| raise.at_ms > answered_ms && is_by_leader(raise));
-    Some(later.any(|raise| offset(raise).is_some_and(|offset| Some(offset) <= highest)))
+    Some(later.any(|raise| new_log_start(raise).is_some_and(|start| start <= highest)))
+}
+
+/// The offset in an entry with the message [`START_RAISED`].
+fn new_log_start(raise: &LogEntry) -> Option<i64> {
+    number_after(&raise.text, START_RAISED)
 }
 
 fn number_after(text: &str, words: &str) -> Option<i64> {
-    text.split_once(words)?.1.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+    let (_, rest) = text.split_once(words)?;
+    rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
 /// The records are intact, and their producer had addressed them to another partition.

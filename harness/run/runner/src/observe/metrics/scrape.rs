@@ -20,7 +20,8 @@ pub fn get(address: SocketAddr, within: Duration) -> Result<String, String> {
             return Err(format!("no response within {} ms", within.as_millis()));
         }
         match request(address, timeout) {
-            // Unlike the deadline, the timeout counts the time in which highwater did not run.
+            // Unlike the deadline, the timeout counts the time in which highwater did not run. So
+            // the request is repeated if the deadline leaves time.
             Err(error) if error.downcast_ref().is_some_and(reqwest::Error::is_timeout) => {}
             result => return result.map_err(|error| error.root_cause().to_string()),
         }
@@ -28,7 +29,7 @@ pub fn get(address: SocketAddr, within: Duration) -> Result<String, String> {
 }
 
 fn request(address: SocketAddr, timeout: Duration) -> anyhow::Result<String> {
-    // Loading the system's certificates would take longer than the request.
+    // Plain HTTP needs no certificates, and loading them would take longer than the request.
     let client = http_client::builder(RootCertStore::empty());
     let client = client.no_proxy().redirect(redirect::Policy::none()).build()?;
     let request = client.get(format!("http://{address}/metrics")).timeout(timeout);
@@ -36,12 +37,13 @@ fn request(address: SocketAddr, timeout: Duration) -> anyhow::Result<String> {
     let (version, status) = (response.version(), response.status());
     ensure!(status == StatusCode::OK, "unexpected response: \"{version:?} {status}\"");
     let mut body = Vec::new();
-    let read = response.take(BODY_BYTES_MAX + 1).read_to_end(&mut body);
-    match read.map_err(|error| error.downcast::<reqwest::Error>()) {
+    match response.take(BODY_BYTES_MAX + 1).read_to_end(&mut body) {
         Ok(count) if count as u64 > BODY_BYTES_MAX => bail!("the response is too large"),
         Ok(_) => Ok(String::from_utf8_lossy(&body).into_owned()),
-        Err(Ok(error)) if error.is_timeout() => Err(error.into()),
-        Err(_) => bail!("the response is incomplete"),
+        Err(error) => match error.downcast::<reqwest::Error>() {
+            Ok(cause) if cause.is_timeout() => Err(cause.into()),
+            _ => bail!("the response is incomplete"),
+        },
     }
 }
 

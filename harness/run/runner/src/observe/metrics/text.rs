@@ -5,7 +5,7 @@
 use model::metrics::name;
 use std::collections::BTreeMap;
 
-/// What reports and alerts use.
+/// The series that reports and alerts use. They are always kept.
 const NEEDED: [&str; 5] = [
     name::UNDER_REPLICATED,
     name::ISR_SHRINKS,
@@ -13,7 +13,7 @@ const NEEDED: [&str; 5] = [
     name::OFFLINE,
     name::ACTIVE_CONTROLLERS,
 ];
-/// Of the others. An exporter may have several for each partition.
+/// Other series are kept only up to this number: an exporter may have several for each partition.
 const SERIES_MAX: usize = 200;
 const PREFIX: &str = "kafka_";
 

@@ -1,7 +1,7 @@
 //! The baseline: load without faults, to which later measurements are compared.
 
-use super::FaultStage;
 use super::steady_load::SteadyLoad;
+use super::{FaultStage, NEVER_MS};
 use crate::lockstep::Milestone;
 use analysis::live::Counters;
 use anyhow::Result;
@@ -10,7 +10,8 @@ use std::sync::atomic::Ordering;
 
 /// The load is warm when every send has been acknowledged in time for so long.
 const WARM_MS: u64 = 2_000;
-/// A rate with `up to` is halved after each fifth of `time.warm_up` without a valid baseline.
+/// If the plan's rate is an upper limit (`up to …`), it is halved after each fifth of
+/// `time.warm_up` that passes without a valid baseline.
 const HALVINGS_MAX: u64 = 4;
 
 /// The load in words: `500/s of 64 to 1024 bytes, 3 topics, lz4`.
@@ -35,7 +36,7 @@ impl FaultStage<'_, '_> {
         }
         self.record_phase(Phase::Baseline);
         while !self.is_interrupted() && !self.party.have_all_reached(Milestone::Running) {
-            self.step_unless_refused(u64::MAX)?;
+            self.step_unless_refused(NEVER_MS)?;
         }
         self.variants.iter().for_each(|variant| variant.load.restart_schedule());
         Ok(())
@@ -68,23 +69,24 @@ impl FaultStage<'_, '_> {
             while !self.is_interrupted() && self.now_ms() < end_ms {
                 self.step_unless_refused(end_ms)?;
                 let now_ms = self.now_ms();
-                if !self.all(|load| steady.lasts(now_ms, load)) && now_ms < warm_up_ends_ms {
+                if !self.all_loads(|load| steady.lasts(now_ms, load)) && now_ms < warm_up_ends_ms {
                     break;
                 }
             }
             let is_warm = |stage: &Self| {
-                stage.all(|load| steady.lasts(stage.now_ms(), load))
-                    && stage.all(Counters::acknowledged_everywhere)
+                stage.all_loads(|load| steady.lasts(stage.now_ms(), load))
+                    && stage.all_loads(Counters::acknowledged_everywhere)
             };
             // A slow machine may respond to the first send only after the end of a short baseline.
             while !self.is_interrupted()
                 && self.now_ms() < warm_up_ends_ms
                 && is_warm(self)
-                && !self.all(|load| load.acknowledged_since(began_ms))
+                && !self.all_loads(|load| load.acknowledged_since(began_ms))
             {
                 self.step_unless_refused(warm_up_ends_ms)?;
             }
-            let is_valid = is_warm(self) && self.all(|load| load.acknowledged_since(began_ms));
+            let is_valid =
+                is_warm(self) && self.all_loads(|load| load.acknowledged_since(began_ms));
             if is_valid || self.now_ms() >= warm_up_ends_ms || self.is_interrupted() {
                 return Ok(());
             }
@@ -105,7 +107,7 @@ impl FaultStage<'_, '_> {
         }
     }
 
-    /// `None`: the rate must not be lowered, or not so far.
+    /// The plan's rate after so many halvings. `None`: it must not be lowered, or not so far.
     fn halved_rate(&self, halvings: u64) -> Option<u64> {
         let may_lower = self.plan.workload.rate.is_upper_limit && self.variants.len() == 1;
         if !may_lower {
@@ -128,8 +130,8 @@ impl FaultStage<'_, '_> {
     }
 
     /// Whether this holds for the load of every variant.
-    fn all(&self, holds: impl Fn(&Counters) -> bool) -> bool {
-        self.working().all(|variant| holds(variant.counters()))
+    fn all_loads(&self, holds: impl Fn(&Counters) -> bool) -> bool {
+        self.working_variants().all(|variant| holds(variant.counters()))
     }
 
     fn step_unless_refused(&mut self, end_ms: u64) -> Result<()> {
@@ -141,7 +143,7 @@ impl FaultStage<'_, '_> {
     /// trouble already.
     pub(super) fn baseline_failure(&self) -> Option<String> {
         let time = &self.plan.time;
-        let is_healthy = self.all(|counters| {
+        let is_healthy = self.all_loads(|counters| {
             let oldest_ms = counters.oldest_open_ns.load(Ordering::Relaxed) / 1_000_000;
             counters.is_baseline_healthy.load(Ordering::Relaxed)
                 && self.now_ms().saturating_sub(oldest_ms) <= time.deadline.0
@@ -156,13 +158,13 @@ impl FaultStage<'_, '_> {
         ))
     }
 
-    /// The time in which the consumers start is no outage of reads.
+    /// Waits until the consumers get records, so that their start does not count as an outage.
     fn wait_for_first_delivery(&mut self, end_ms: u64) -> Result<()> {
         self.record_phase(Phase::Baseline);
         self.control.progress.phase("warm up", "waiting until the consumers get records");
         while !self.is_interrupted()
             && self.now_ms() < end_ms
-            && !self.all(|load| load.polled.load(Ordering::Relaxed) > 0)
+            && !self.all_loads(|load| load.polled.load(Ordering::Relaxed) > 0)
         {
             self.step_unless_refused(end_ms)?;
         }
@@ -177,12 +179,12 @@ impl FaultStage<'_, '_> {
         while !self.is_interrupted() && self.now_ms() < end_ms {
             self.step_unless_refused(end_ms)?;
             let now_ms = self.now_ms();
-            if !self.all(|load| steady.lasts(now_ms, load)) {
+            if !self.all_loads(|load| steady.lasts(now_ms, load)) {
                 steady = SteadyLoad::since(now_ms, deadline_ms);
                 self.halve_rate_if_due(end_ms);
             }
             let is_long = now_ms > steady.since_ms + WARM_MS;
-            if is_long && self.all(Counters::acknowledged_everywhere) {
+            if is_long && self.all_loads(Counters::acknowledged_everywhere) {
                 break;
             }
         }

@@ -15,7 +15,7 @@ pub struct Exploration {
 }
 
 impl Exploration {
-    /// At the beginning of the fault phase.
+    /// Starts the explorer, at the beginning of the fault phase.
     pub fn start(round: Round<'_>, variant: &ActiveVariant, clock: Clock) -> Exploration {
         let (topic, seed) = (&variant.context.topics[0], variant.context.seed);
         let brokers = variant.record.brokers.values().copied();

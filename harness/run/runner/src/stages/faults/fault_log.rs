@@ -30,8 +30,8 @@ impl FaultLog {
         }
     }
 
-    /// Records a fault of the nemesis, whose roles refer to a partition of the first variant's
-    /// topic.
+    /// Records a fault of the nemesis. The nemesis names a partition of the first variant's topic,
+    /// which is replaced by the same partition of this variant's topic.
     pub fn record_planned(&mut self, fault: &FaultRecord) -> Result<()> {
         let number = fault.partition.as_ref().and_then(|log| log.rsplit('-').next());
         let partition = number.map(|number| format!("{}-{number}", self.topic));
@@ -44,11 +44,12 @@ impl FaultLog {
         Ok(())
     }
 
+    /// Prints a progress line if the fault's state differs from the one that was printed last.
     pub fn print(&mut self, fault: &FaultRecord, progress: &Progress) {
         let printed = self.printed.get(&fault.id).copied();
         let (state, entries) = printed.unwrap_or((FaultState::Planned, 0));
         if state != fault.state
-            && let Some(line) = line(fault, entries)
+            && let Some(line) = progress_line(fault, entries)
         {
             self.printed.insert(fault.id, (fault.state, fault.evidence.len()));
             progress.event(&line);
@@ -67,7 +68,7 @@ impl FaultLog {
 
 /// The progress line for the fault's state; `None`: the state is not printed. `printed`: number of
 /// entries of evidence in earlier lines.
-fn line(fault: &FaultRecord, printed: usize) -> Option<String> {
+fn progress_line(fault: &FaultRecord, printed: usize) -> Option<String> {
     let name = &fault.name;
     let nodes = fault.nodes.join(" ");
     if fault.is_observed() {
@@ -132,7 +133,8 @@ pub fn warnings(faults: &[FaultRecord]) -> impl Iterator<Item = String> {
     })
 }
 
-/// A command or request may only have queued a fault, which then takes effect after it was healed.
+/// A warning for the first fault that was not confirmed. Its command or request may only have
+/// queued it, so that it takes effect after it was healed.
 pub fn may_arrive_late(faults: &[FaultRecord]) -> Option<String> {
     let timed_out =
         |fault: &&FaultRecord| fault.evidence.iter().any(|item| item.kind == "not_confirmed");

@@ -1,4 +1,5 @@
-//! Records what others do to the cluster, and is the main loop of a watch.
+//! Records *events*, which are what others do to the cluster, and runs the main loop of a watch.
+//! An event is recorded like a fault.
 
 use super::FaultStage;
 use crate::watch::{InterimReport, Watch};
@@ -9,7 +10,8 @@ use reports::prometheus::Watched;
 use std::process::{Child, Command};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The monitor needs some seconds to notice the last thing that the command has done.
+/// A watch lasts so long after its command, because the cluster's monitor needs some seconds to
+/// notice the last thing that the command has done.
 const AFTER_COMMAND_MS: u64 = 4_000;
 
 impl FaultStage<'_, '_> {
@@ -46,8 +48,9 @@ impl FaultStage<'_, '_> {
             ),
         );
         self.interim = Some(InterimReport::start(run.clone()));
-        if let Some(failure) = self.watch_command(watch, end_ms)? {
-            self.per_variant[0].warnings.push(watch.failure.get_or_init(|| failure).clone());
+        if let Some(why) = self.watch_command(watch, end_ms)? {
+            let failure = watch.failure.get_or_init(|| why);
+            self.per_variant[0].warnings.push(failure.clone());
         }
         Ok(())
     }
@@ -58,10 +61,12 @@ impl FaultStage<'_, '_> {
         }
     }
 
-    /// Returns why the command did not succeed.
+    /// Starts the watch's command, if it has one, and steps until the watch is over. Returns why
+    /// the command did not succeed.
     fn watch_command(&mut self, watch: &Watch, mut end_ms: u64) -> Result<Option<String>> {
         let mut child = self.start_command(&watch.command)?;
         let mut failure = None;
+        // The first signal is the normal end of a watch, so `take` clears it.
         while self.now_ms() < end_ms && !self.control.interrupt.take() {
             if self.cluster.must_end().is_some()
                 || self.interrupted.is_some()
@@ -98,7 +103,7 @@ impl FaultStage<'_, '_> {
     fn start_command(&self, words: &[String]) -> Result<Option<Child>> {
         let Some((program, arguments)) = words.split_first() else { return Ok(None) };
         let mut command = Command::new(program);
-        // The result alone is on stdout.
+        // The command's output goes to stderr, because stdout is only for highwater's result.
         command
             .args(arguments)
             .env("HIGHWATER_TOPIC", self.variants[0].topic())
@@ -110,7 +115,7 @@ impl FaultStage<'_, '_> {
     }
 
     /// Tells the terminal, the report and Prometheus what a watch has seen.
-    pub(super) fn publish(&mut self) {
+    pub(super) fn publish_watch(&mut self) {
         let (now_ms, counters) = (self.now_ms(), self.variants[0].counters());
         let Some(watch) = self.control.watch else { return };
         for Truncation { partition, offsets } in counters.take_truncations() {

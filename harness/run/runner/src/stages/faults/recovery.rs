@@ -2,28 +2,31 @@
 //!
 //! A write soon after the last fault is not enough: the cluster may have stopped working since.
 
-use super::FaultStage;
+use super::{FaultStage, NEVER_MS};
 use crate::variant::ActiveVariant;
 use anyhow::Result;
 
+/// The result of the wait at the end of the load.
 #[derive(Clone, Default)]
 pub struct FinalCheck {
-    /// [`store::run_record::RunRecord::final_writes_from_ms`]
+    /// When the wait began; 0 if the run ended early.
     pub began_ms: u64,
     /// Why the quorum was not seen to be complete.
     pub missing_voter: Option<String>,
 }
 
 impl FaultStage<'_, '_> {
-    pub(super) fn show_recovery(&mut self) -> Result<()> {
+    /// Heals all faults, and continues the load until every observed event is over, the quorum is
+    /// complete, and every partition has acknowledged a new write.
+    pub(super) fn wait_for_final_writes(&mut self) -> Result<()> {
         if self.is_interrupted() || self.is_round_over {
             return Ok(());
         }
         let began_ms = self.now_ms();
         let end_ms = began_ms + self.plan.time.heal.0;
-        let heals_now = self.stepper.nemesis.has_unhealed_faults();
+        let had_unhealed_faults = self.stepper.nemesis.has_unhealed_faults();
         self.stepper.heal_all();
-        if heals_now {
+        if had_unhealed_faults {
             self.step_until(end_ms, |stage| stage.stepper.nemesis.is_idle())?;
         }
         self.step_until(end_ms, |stage| {
@@ -32,7 +35,7 @@ impl FaultStage<'_, '_> {
             };
             stage.open_events() == 0
                 && stage.cluster.missing_voter().is_none()
-                && !stage.working().any(awaits)
+                && !stage.working_variants().any(awaits)
         })?;
         if self.is_interrupted() {
             return Ok(());
@@ -44,21 +47,26 @@ impl FaultStage<'_, '_> {
         Ok(())
     }
 
+    /// Whether a partition still lacks a write after `began_ms` and after the last fault or event.
+    /// With `needs_abort`, the load must also have aborted a transaction.
     fn awaits_writes(&self, variant: &ActiveVariant, began_ms: u64, needs_abort: bool) -> bool {
         let all = [self.stepper.nemesis.records(), self.events().cloned().collect()].concat();
-        let since_ms = judge::last_fault_ms(&all, u64::MAX).max(began_ms);
+        let load_end_ms = NEVER_MS;
+        let since_ms = judge::last_fault_ms(&all, load_end_ms).max(began_ms);
         variant.counters().awaits_writes(since_ms, needs_abort)
     }
 
     fn record_what_is_missing(&mut self, began_ms: u64) {
         self.final_check.missing_voter = self.cluster.missing_voter();
-        // A fault or an event that has not ended explains both.
+        // A fault or an event that has not ended explains a missing voter and missing writes.
         if !self.stepper.nemesis.is_idle() || self.open_events() > 0 {
             return;
         }
+        let needs_abort = false;
+        let awaits = |variant: &ActiveVariant| self.awaits_writes(variant, began_ms, needs_abort);
         if let Some(why) = &self.final_check.missing_voter {
             self.close_gate_if_caused(why);
-        } else if self.working().any(|variant| self.awaits_writes(variant, began_ms, false)) {
+        } else if self.working_variants().any(awaits) {
             self.close_gate_if_caused("a partition took no write at the end of the run");
         }
     }

@@ -11,8 +11,11 @@ use running_time::wall_ms;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+const ACKS_ALL: i16 = -1;
+
 impl FaultStage<'_, '_> {
-    /// Ends the run if waiting cannot help. Only before the first fault, which may cause any error.
+    /// Fails if the cluster refuses the workload, so that waiting cannot help. Call it only before
+    /// the first fault, because a fault may cause any error.
     pub(super) fn end_if_refused(&self, variant: &ActiveVariant) -> Result<()> {
         let (target, obstacles) = (&self.plan.target, &variant.recorder.obstacles);
         if target.kind == TargetKind::External
@@ -21,7 +24,7 @@ impl FaultStage<'_, '_> {
         {
             bail!("no fault was injected: {why}");
         }
-        // The backlog would grow for as long as the run lasts.
+        // A quota fails a rehearsal: the backlog of sends would grow for as long as the run lasts.
         if self.control.mode == Mode::Rehearsal
             && let Some(why) = obstacles.quotas().pop()
         {
@@ -31,7 +34,7 @@ impl FaultStage<'_, '_> {
     }
 
     /// Warns of the errors of a baseline with sends that were not acknowledged.
-    pub(super) fn name_baseline_errors(&mut self) {
+    pub(super) fn warn_of_baseline_errors(&mut self) {
         for (at, variant) in self.variants.iter().enumerate() {
             let errors = self.baseline_errors(variant);
             if !errors.is_empty() {
@@ -55,11 +58,12 @@ impl FaultStage<'_, '_> {
         let mut errors = variant.recorder.obstacles.errors();
         if ok == 0 && sent > 0 {
             // librdkafka does not report the errors that it retries, such as NOT_ENOUGH_REPLICAS.
+            // An append by the admin client shows them.
             let mut admin = Admin::new(&variant.bootstrap, Duration::from_secs(5));
             let topic = variant.topic();
             let appended = admin
                 .first_leader(topic)
-                .and_then(|leader| admin.append(leader, topic, -1, wall_ms()));
+                .and_then(|leader| admin.append(leader, topic, ACKS_ALL, wall_ms()));
             errors.extend(appended.err().map(|error| error.to_string()));
         }
         errors

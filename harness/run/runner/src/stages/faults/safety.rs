@@ -5,12 +5,13 @@ use anyhow::Result;
 use suite::Recovery;
 
 impl FaultStage<'_, '_> {
+    /// Passes the news from the cluster to the gate and to the nemesis, and records the changes.
     pub(super) fn update_gate(&mut self) -> Result<()> {
         self.record_events()?;
         if let Some(placements) = self.cluster.take_placements() {
             self.stepper.nemesis.protect(placements);
         }
-        self.cluster.take_failed().iter().for_each(|broker| self.broker_failed(broker));
+        self.cluster.take_failed().iter().for_each(|broker| self.end_after_broker_failure(broker));
         self.close_gate_after_harm();
         self.update_nemesis();
         self.record_faults()
@@ -53,15 +54,16 @@ impl FaultStage<'_, '_> {
         }
     }
 
-    /// On an external cluster the cause is unknown, so it breaks no promise.
-    fn broker_failed(&mut self, broker: &str) {
+    /// Ends the run because a broker of an external cluster has stopped responding. The cause is
+    /// unknown, so the failure breaks no promise.
+    fn end_after_broker_failure(&mut self, broker: &str) {
         let because = format!(
             "{broker} stopped responding before {} ms, although no fault had stopped it; \
              see its log",
             self.now_ms()
         );
         self.close_gate_if_caused(&because);
-        self.node_failed(broker, because);
+        self.record_failed_node(broker, because);
         if self.interrupted.is_none() {
             self.end_early(format!("{broker} stopped responding"));
         }

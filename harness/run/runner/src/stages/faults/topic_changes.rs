@@ -18,7 +18,7 @@ pub struct TopicChanges {
     context: Context,
     /// Recorded deletions of records, by fault and partition.
     deletions: BTreeSet<(u32, u32)>,
-    /// Recorded topics, by fault: `None` for the deletion, and the id of the new topic.
+    /// The recorded steps of re-creations, by fault: `None` for the deletion, or the new id.
     topics: BTreeSet<(u32, Option<TopicId>)>,
     /// The settings that were recorded last.
     settings: Option<TopicSettings>,
@@ -30,17 +30,16 @@ impl TopicChanges {
         TopicChanges { context, deletions, topics, settings: None }
     }
 
-    /// `result`: the result of an action of the injector, which may have changed or restored the
-    /// topic.
+    /// Records how an action of the injector, which had this result, changed or restored the topic.
     pub fn record(&mut self, result: &plan::Event, injector: &Injector, cluster: &mut dyn Cluster) {
-        let (fault_id, part) = match result {
+        let (fault_id, target) = match result {
             plan::Event::Done { fault_id, node }
             | plan::Event::Failed { fault_id, node, .. }
             | plan::Event::Confirmed { fault_id, node, .. }
             | plan::Event::Cleared { fault_id, node, .. } => (*fault_id, node),
             _ => return,
         };
-        match injector.permanent_change(fault_id, part) {
+        match injector.permanent_change(fault_id, target) {
             // Clients use new partitions only after the probe has seen them.
             Some(PermanentChange::PartitionsAdded { partitions }) => {
                 if let plan::Event::Confirmed { .. } = result {
@@ -99,8 +98,8 @@ impl TopicChanges {
         self.context.topic.switch_to(topic);
     }
 
-    /// Right after a change a broker may still return the former settings. The results of the
-    /// fault's probe come later.
+    /// Records the topic's settings if the fault has changed them. A broker may still return the
+    /// former ones right after the change, so this also runs for each result of the fault's probe.
     fn record_settings(&mut self, fault_id: u32, injector: &Injector, cluster: &mut dyn Cluster) {
         let Some(Fault::Topic(fault)) = injector.fault(fault_id) else { return };
         let Some(admin) = cluster.admin_client() else { return };

@@ -42,8 +42,9 @@ pub fn wait_for_full_isrs(
     if interrupted() { Err("the wait was interrupted".to_string()) } else { Ok(incomplete_logs) }
 }
 
-/// The logs that have no leader or no full ISR. A cluster that refuses the request may still have
-/// both.
+/// Finds the logs without a leader or a full ISR, or else the topics whose followers are behind.
+/// Fails if the cluster refuses the request, which says nothing about its logs. `error` is why the
+/// wait has failed.
 fn incomplete_logs(
     admin: &mut Admin,
     names: &[String],

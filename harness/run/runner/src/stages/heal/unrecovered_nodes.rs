@@ -25,7 +25,7 @@ const LINES_MAX: usize = 20;
 const LINE_CHARACTERS_MAX: usize = 300;
 /// A node exits within this time of the error that is the cause.
 const EXIT_MS: i64 = 10_000;
-/// Apache Kafka logs these refused requests as errors.
+/// Apache Kafka logs refused requests as errors with these words. The excerpt does not begin there.
 const REFUSALS: [&str; 2] = ["Error processing append operation", "unable to start processing"];
 
 /// Causes outside the cluster, by the text in the exit status or in the log that shows them.
@@ -36,9 +36,9 @@ const EXCUSES: [(&str, &str); 4] = [
     ("No space left on device", "its disk was full"),
 ];
 
-/// Waits until all nodes have returned. Returns those that have not. An error: no node is known to
-/// be absent, but the cluster does not describe its brokers or its quorum. `waits_for` is called
-/// after each attempt in which a running node does not serve.
+/// Waits until all nodes have returned, and returns those that have not. `on_wait` is called after
+/// each attempt in which a running node does not serve. Fails if no node is known to be absent, but
+/// the cluster does not describe its brokers or its quorum.
 pub fn find(
     testbed: &mut Testbed,
     topic: &str,
@@ -46,7 +46,7 @@ pub fn find(
     observations: &[Observation],
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
-    waits_for: &mut dyn FnMut(&str),
+    on_wait: &mut dyn FnMut(&str),
 ) -> Result<Vec<UnrecoveredNode>> {
     let cluster = &mut testbed.cluster;
     let mut exits: BTreeMap<String, String> = BTreeMap::new();
@@ -56,6 +56,7 @@ pub fn find(
         }
     }
     let mut admin = Admin::new(&cluster.bootstrap(), Duration::from_secs(2));
+    // A voter has returned only if it fetches after this first description of the quorum.
     let mut first_quorum = None;
     // If the wait times out, these are the running nodes that do not serve.
     let mut silent: BTreeSet<String> = BTreeSet::new();
@@ -66,12 +67,13 @@ pub fn find(
         silent = silent_brokers(&mut admin, brokers, topic)?;
         let mut controllers = topology.controllers;
         controllers.retain(|controller| !cluster.is_down(&controller.name));
-        let mut awaited = None;
+        let mut unconfirmed_voter = None;
         if !controllers.is_empty() {
             let quorum =
                 admin.quorum().map_err(|error| format!("cannot describe the quorum: {error}"))?;
             let unconfirmed = unconfirmed_voters(&mut first_quorum, &quorum);
-            awaited = controllers.iter().find(|controller| unconfirmed.contains(&controller.id));
+            unconfirmed_voter =
+                controllers.iter().find(|controller| unconfirmed.contains(&controller.id));
             for controller in &controllers {
                 if is_silent_voter(controller, &quorum, faults) {
                     silent.insert(controller.name.clone());
@@ -79,10 +81,10 @@ pub fn find(
             }
         }
         if let Some(node) = silent.first() {
-            waits_for(node);
+            on_wait(node);
             return Err(format!("{node} does not serve requests"));
         }
-        match awaited {
+        match unconfirmed_voter {
             Some(voter) => Err(format!("{} has not fetched again", voter.name)),
             None => Ok(()),
         }
@@ -98,14 +100,15 @@ pub fn find(
         } else {
             "it runs but does not serve requests".to_string()
         };
-        let mut node =
+        let mut missing =
             unrecovered_node(node.clone(), state, faults, &cluster.log_since_start(&node));
         if testbed.is_external {
-            node.excuse = Some("highwater could not bring it back, and cannot read its log".into());
-        } else if interrupted() && !cluster.is_down(&node.node) {
-            node.excuse = Some("highwater was interrupted while it waited for the node".into());
+            missing.excuse =
+                Some("highwater could not bring it back, and cannot read its log".into());
+        } else if interrupted() && !cluster.is_down(&node) {
+            missing.excuse = Some("highwater was interrupted while it waited for the node".into());
         }
-        absent.push(node);
+        absent.push(missing);
     }
     if absent.is_empty() {
         waited?;
@@ -142,14 +145,15 @@ fn is_silent_voter(controller: &Member, quorum: &QuorumState, faults: &[FaultRec
     quorum.silent_voters.contains(&controller.id) && !fetches_as_observer
 }
 
-/// The voters without a fetch since the `first` description. One that has just stopped is not among
-/// [`QuorumState::silent_voters`] yet.
+/// The voters without a fetch since the `first` description of the quorum, which this function sets
+/// and resets. A voter that has just stopped is not among [`QuorumState::silent_voters`] yet.
 fn unconfirmed_voters(first: &mut Option<QuorumState>, latest: &QuorumState) -> Vec<i32> {
     let clock_ms = |quorum: &QuorumState| quorum.fetched_ms(quorum.leader);
+    // Before Kafka 3.3, the leader reports no times.
     if clock_ms(latest) < 0 {
         return Vec::new();
     }
-    // Another leader has another clock, and a clock may be set back.
+    // Times cannot be compared with those of another leader, or after the clock was set back.
     first.take_if(|first| first.epoch != latest.epoch || clock_ms(first) > clock_ms(latest));
     let first = first.get_or_insert_with(|| latest.clone());
     let mut voters = latest.silent_since(clock_ms(first));
@@ -160,7 +164,7 @@ fn unconfirmed_voters(first: &mut Option<QuorumState>, latest: &QuorumState) -> 
             && latest.fetched_ms(**id) == first.fetched_ms(**id)
             && latest.log_ends.get(id) <= first.log_ends.get(&first.leader)
     }));
-    // The time of such a voter is that of its other directory (KIP-853).
+    // A voter that is also an observer has the fetch time of its other directory (KIP-853).
     voters.retain(|id| !latest.observers.contains(id));
     voters
 }
@@ -227,9 +231,13 @@ fn excerpt(log: &str) -> Vec<String> {
             && !REFUSALS.iter().any(|words| line.contains(words))
     };
     let end_ms = lines.iter().rev().find_map(|line| wall_ms(line));
-    let is_old = |line: &&str| wall_ms(line).is_some_and(|at_ms| Some(at_ms + EXIT_MS) < end_ms);
-    let recent = lines.iter().rposition(is_old).map_or(0, |old| old + 1);
-    let error = (recent..lines.len()).chain(0..recent).find(|at| is_error(&lines[*at]));
+    let is_old = |line: &&str| match (wall_ms(line), end_ms) {
+        (Some(at_ms), Some(end_ms)) => at_ms + EXIT_MS < end_ms,
+        _ => false,
+    };
+    let first_recent = lines.iter().rposition(is_old).map_or(0, |old| old + 1);
+    let recent_error = (first_recent..lines.len()).find(|at| is_error(&lines[*at]));
+    let error = recent_error.or_else(|| (0..first_recent).find(|at| is_error(&lines[*at])));
     let from = error.unwrap_or(lines.len().saturating_sub(LINES_MAX));
     let kept = lines[from..].iter().take(LINES_MAX);
     kept.map(|line| line.chars().take(LINE_CHARACTERS_MAX).collect()).collect()

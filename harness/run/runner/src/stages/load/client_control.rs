@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 pub struct ClientControl {
     pub controls: suite::Controls,
+    /// The instances of the plan's program, if it has one.
     pub instances: Option<Arc<dyn Instances>>,
 }
 
@@ -21,6 +22,7 @@ impl ClientControl {
         found.ok_or_else(|| io::Error::other(format!("the load has no producer {producer}")))
     }
 
+    /// A slot is a named place in a group, which one member after another fills.
     fn slot(&self, slot_name: &str) -> io::Result<&MemberSlot> {
         let found = self.controls.slots.get(slot_name);
         found.ok_or_else(|| io::Error::other(format!("the group has no member {slot_name}")))
@@ -31,8 +33,9 @@ impl ClientControl {
         found.ok_or_else(|| io::Error::other(format!("{client} has no transactional id")))
     }
 
-    /// The polling member that owns this partition. A share group has no owners: there it is a
-    /// member that has received records of the partition since `since`, which is `None` otherwise.
+    /// The slot of the polling member that owns this partition. A share group has no owners, so
+    /// there it is a member that has received records of the partition at or after `since`. In
+    /// other groups, `since` is `None`.
     fn owner(&self, partition: u32, since: Option<Instant>) -> Option<&String> {
         let owns = |slot: &MemberSlot| {
             slot.member().is_some_and(|member| {

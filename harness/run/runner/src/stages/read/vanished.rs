@@ -11,22 +11,23 @@ use suite::Context;
 
 pub fn logs(bootstrap: &Bootstrap, context: &Context) -> Vec<LogRef> {
     let mut admin = Admin::new(bootstrap, Duration::from_secs(5));
-    let wanted = context.topic.partitions();
+    let expected = context.topic.partitions();
     let mut logs = Vec::new();
     for (topic, created) in context.current_topics() {
-        let left = partitions_left(&mut admin, &created.name, wanted).unwrap_or(wanted);
-        logs.extend((left..wanted).map(|partition| LogRef { topic, partition }));
+        let left = partitions_left(&mut admin, &created.name, expected).unwrap_or(expected);
+        logs.extend((left..expected).map(|partition| LogRef { topic, partition }));
     }
     logs
 }
 
 /// The most partitions that any broker knows; `None`: one knows all of them, or did not say.
-fn partitions_left(admin: &mut Admin, topic: &str, wanted: u32) -> Option<u32> {
+fn partitions_left(admin: &mut Admin, topic: &str, expected: u32) -> Option<u32> {
     let mut most = None;
-    for broker in admin.cluster(Some(&[])).ok()?.brokers {
+    let brokers = admin.cluster(Some(&[])).ok()?.brokers;
+    for broker in brokers {
         let known = admin.topic_known_to(broker.id, topic).ok()?;
         let count = known.map_or(0, |topic| topic.partitions.len() as u32);
-        if count >= wanted {
+        if count >= expected {
             return None;
         }
         most = most.max(Some(count));

@@ -5,6 +5,7 @@
 use super::{FOREIGN, NOTHING};
 use crate::storage::pages::{Page, column};
 
+/// The number of offsets in a page.
 pub(crate) const OFFSETS: i64 = 512;
 const LENGTH: usize = OFFSETS as usize;
 
@@ -12,11 +13,16 @@ const LENGTH: usize = OFFSETS as usize;
 #[derive(Clone)]
 pub(crate) struct OffsetPage(pub(crate) [u32; LENGTH]);
 
+// The values of the column of kinds.
+const KIND_NOTHING: u64 = 0;
+const KIND_FOREIGN: u64 = 1;
+const KIND_SLOT: u64 = 2;
+
 fn kind_of(occupant: u32) -> u64 {
     match occupant {
-        NOTHING => 0,
-        FOREIGN => 1,
-        _ => 2,
+        NOTHING => KIND_NOTHING,
+        FOREIGN => KIND_FOREIGN,
+        _ => KIND_SLOT,
     }
 }
 
@@ -35,9 +41,9 @@ impl Page for OffsetPage {
             *value = kind_of(*occupant);
         }
         column::put(out, &values);
-        let ours = self.0.iter().filter(|occupant| kind_of(**occupant) == 2);
+        let slots = self.0.iter().filter(|occupant| kind_of(**occupant) == KIND_SLOT);
         let mut count = 0;
-        for occupant in ours {
+        for occupant in slots {
             values[count] = u64::from(*occupant);
             count += 1;
         }
@@ -47,15 +53,15 @@ impl Page for OffsetPage {
     fn unpack(&mut self, mut packed: &[u8]) -> Option<()> {
         let mut kinds = [0; LENGTH];
         column::take(&mut packed, &mut kinds)?;
-        let count = kinds.iter().filter(|kind| **kind == 2).count();
-        let mut ours = [0; LENGTH];
-        column::take(&mut packed, &mut ours[..count])?;
-        let mut ours = ours.iter();
+        let count = kinds.iter().filter(|kind| **kind == KIND_SLOT).count();
+        let mut slots = [0; LENGTH];
+        column::take(&mut packed, &mut slots[..count])?;
+        let mut slots = slots.iter();
         for (occupant, kind) in self.0.iter_mut().zip(kinds) {
             *occupant = match kind {
-                0 => NOTHING,
-                1 => FOREIGN,
-                _ => u32::try_from(*ours.next()?).ok()?,
+                KIND_NOTHING => NOTHING,
+                KIND_FOREIGN => FOREIGN,
+                _ => u32::try_from(*slots.next()?).ok()?,
             };
         }
         packed.is_empty().then_some(())

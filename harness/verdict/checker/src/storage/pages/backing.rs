@@ -6,8 +6,8 @@
 
 use crate::storage::spill::{Spill, SpillError};
 
-/// Sizes in the spill are rounded up to this, so that a changed page fits where it was, or where
-/// another one was.
+/// Sizes in the spill are rounded up to whole *grains* of this size, so that a changed page fits
+/// where it was, or where another one was.
 const GRAIN_BYTES: usize = 128;
 const CHECKSUM_BYTES: usize = 4;
 /// Estimated overhead of each page in memory, wherever it is stored: its entries in this module and
@@ -28,6 +28,7 @@ pub(crate) enum StoredPage {
 
 pub(crate) struct Backing {
     spill: Option<Box<dyn Spill>>,
+    /// The size of the packed pages that are in memory.
     packed_bytes: u64,
     directory_bytes: u64,
     memory_bytes_max: u64,
@@ -58,35 +59,39 @@ impl Backing {
     }
 
     /// Stores a page, replacing its previous version.
-    pub(crate) fn keep(&mut self, kept: &mut StoredPage, packed: &[u8]) -> Result<(), SpillError> {
-        let (before, in_spill) = match kept {
+    pub(crate) fn store(
+        &mut self,
+        stored: &mut StoredPage,
+        packed: &[u8],
+    ) -> Result<(), SpillError> {
+        let (old_bytes, in_spill) = match stored {
             StoredPage::None => (0, false),
             StoredPage::Memory(page) => (page.len(), false),
             StoredPage::Spilled { .. } => (0, true),
         };
-        let packed_bytes = self.packed_bytes - before as u64 + packed.len() as u64;
+        let packed_bytes = self.packed_bytes - old_bytes as u64 + packed.len() as u64;
         let memory_bytes = packed_bytes + self.directory_bytes;
-        let fits = packed.len() <= before || memory_bytes <= self.memory_bytes_max;
-        if in_spill || !fits && self.spill.is_some() {
-            self.write(kept, packed)?;
-            self.packed_bytes -= before as u64;
+        let fits = packed.len() <= old_bytes || memory_bytes <= self.memory_bytes_max;
+        if in_spill || (!fits && self.spill.is_some()) {
+            self.write_to_spill(stored, packed)?;
+            self.packed_bytes -= old_bytes as u64;
             return Ok(());
         }
         self.packed_bytes = packed_bytes;
-        match kept {
+        match stored {
             StoredPage::Memory(page) if page.len() == packed.len() => page.copy_from_slice(packed),
-            _ => *kept = StoredPage::Memory(packed.into()),
+            _ => *stored = StoredPage::Memory(packed.into()),
         }
         Ok(())
     }
 
-    fn write(&mut self, kept: &mut StoredPage, packed: &[u8]) -> Result<(), SpillError> {
+    fn write_to_spill(&mut self, stored: &mut StoredPage, packed: &[u8]) -> Result<(), SpillError> {
         let bytes = packed.len() + CHECKSUM_BYTES;
         let grains = bytes.div_ceil(GRAIN_BYTES);
-        let position = match *kept {
+        let position = match *stored {
             StoredPage::Spilled { position, bytes } if grains_of(bytes) == grains => position,
             StoredPage::Spilled { position, bytes } => {
-                self.free_of(grains_of(bytes)).push(position);
+                self.free_positions(grains_of(bytes)).push(position);
                 self.allocate(grains)
             }
             StoredPage::None | StoredPage::Memory(_) => self.allocate(grains),
@@ -96,11 +101,11 @@ impl Backing {
         self.buffer.extend_from_slice(&crc32c::crc32c(packed).to_le_bytes());
         let spill = self.spill.as_mut().expect("pages are spilled only if there is a spill");
         spill.write(position, &self.buffer)?;
-        *kept = StoredPage::Spilled { position, bytes: bytes as u32 };
+        *stored = StoredPage::Spilled { position, bytes: bytes as u32 };
         Ok(())
     }
 
-    fn free_of(&mut self, grains: usize) -> &mut Vec<u64> {
+    fn free_positions(&mut self, grains: usize) -> &mut Vec<u64> {
         if self.free.len() <= grains {
             self.free.resize(grains + 1, Vec::new());
         }
@@ -108,7 +113,7 @@ impl Backing {
     }
 
     fn allocate(&mut self, grains: usize) -> u64 {
-        if let Some(position) = self.free_of(grains).pop() {
+        if let Some(position) = self.free_positions(grains).pop() {
             return position;
         }
         let position = self.end;
@@ -124,10 +129,10 @@ impl Backing {
     /// Passes a stored page to `unpack`, which returns `None` if the bytes are invalid.
     pub(crate) fn fetch(
         &mut self,
-        kept: &StoredPage,
+        stored: &StoredPage,
         unpack: impl FnOnce(&[u8]) -> Option<()>,
     ) -> Result<(), SpillError> {
-        match kept {
+        match stored {
             StoredPage::None => Ok(()),
             StoredPage::Memory(packed) => {
                 unpack(packed).expect("a page packed in memory is valid");
@@ -139,8 +144,8 @@ impl Backing {
                     self.spill.as_mut().expect("pages are spilled only if there is a spill");
                 spill.read(*position, &mut self.buffer)?;
                 let (packed, checksum) = self.buffer.split_at(*bytes as usize - CHECKSUM_BYTES);
-                let whole = crc32c::crc32c(packed).to_le_bytes() == *checksum;
-                let page = if whole { unpack(packed) } else { None };
+                let is_intact = crc32c::crc32c(packed).to_le_bytes() == *checksum;
+                let page = if is_intact { unpack(packed) } else { None };
                 page.ok_or_else(|| SpillError("the bytes read differ from those written".into()))
             }
         }

@@ -6,9 +6,9 @@
 //! exception = index u16, varint distance
 //! ```
 
-/// If no distance exceeds this, the width is usually that of the highest one, because searching for
-/// a smaller width costs more time than it saves bytes. Columns whose values are nearly all the
-/// lowest are an exception.
+/// If no distance exceeds this, the width is that of the highest one, because searching for a
+/// smaller width costs more time than it saves bytes. The search still happens if nearly all values
+/// are the lowest.
 const NARROW: u64 = 255;
 
 /// The most numbers in a column.
@@ -35,7 +35,7 @@ fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
     None
 }
 
-fn split<'a>(bytes: &mut &'a [u8], count: usize) -> Option<&'a [u8]> {
+fn take_bytes<'a>(bytes: &mut &'a [u8], count: usize) -> Option<&'a [u8]> {
     let (front, rest) = bytes.split_at_checked(count)?;
     *bytes = rest;
     Some(front)
@@ -50,7 +50,8 @@ fn mask(width: u32) -> u64 {
 fn width_of(values: &[u64], lowest: u64, highest: u64) -> (u32, usize) {
     let bits_of = |distance: u64| 64 - distance.leading_zeros();
     let narrow = highest - lowest <= NARROW;
-    if narrow && values.iter().filter(|value| **value == lowest).count() < values.len() / 8 * 7 {
+    let nearly_all = values.len() / 8 * 7;
+    if narrow && values.iter().filter(|value| **value == lowest).count() < nearly_all {
         return (bits_of(highest - lowest), 0);
     }
     let mut count_by_width = [0u32; 65];
@@ -60,9 +61,11 @@ fn width_of(values: &[u64], lowest: u64, highest: u64) -> (u32, usize) {
     let mut best = bits_of(highest - lowest);
     let mut best_bytes = values.len() * best as usize / 8;
     let (mut exceeding, mut exception_bytes, mut best_exceeding) = (0, 0, 0);
+    // Each step tries `width - 1`, which makes exceptions of the distances that need `width` bits.
     for width in (1..=best).rev() {
         let here = count_by_width[width as usize] as usize;
         exceeding += here;
+        // An exception takes 2 bytes for its index, and a varint with 7 bits in each byte.
         exception_bytes += here * (2 + width.div_ceil(7) as usize);
         let bytes = values.len() * (width - 1) as usize / 8 + exception_bytes;
         if bytes <= best_bytes {
@@ -78,6 +81,7 @@ pub(crate) fn put(out: &mut Vec<u8>, values: &[u64]) {
     let first = values.first().copied().unwrap_or(0);
     if values.iter().all(|value| *value == first) {
         put_varint(out, first);
+        // The width is 0, and there are no exceptions.
         out.extend_from_slice(&[0, 0]);
         return;
     }
@@ -103,7 +107,8 @@ pub(crate) fn put(out: &mut Vec<u8>, values: &[u64]) {
     }
 }
 
-/// Distances that exceed the width are truncated here; `take` replaces them with the exceptions.
+/// Appends the distances, `width` bits each. Longer ones are truncated here; `take` replaces them
+/// with the exceptions.
 fn put_bits(out: &mut Vec<u8>, values: &[u64], lowest: u64, width: u32) {
     if width == 0 {
         return;
@@ -133,13 +138,13 @@ pub(crate) fn take(bytes: &mut &[u8], values: &mut [u64]) -> Option<()> {
     match u32::from(width) {
         0 => values.fill(lowest),
         width @ 1..=64 => {
-            let bits = split(bytes, (values.len() * width as usize).div_ceil(8))?;
+            let bits = take_bytes(bytes, (values.len() * width as usize).div_ceil(8))?;
             take_bits(bits, values, lowest, width);
         }
         _ => return None,
     }
     for _ in 0..exceptions {
-        let index = split(bytes, 2)?;
+        let index = take_bytes(bytes, 2)?;
         let index = usize::from(u16::from_le_bytes([index[0], index[1]]));
         *values.get_mut(index)? = lowest.wrapping_add(take_varint(bytes)?);
     }
@@ -148,6 +153,7 @@ pub(crate) fn take(bytes: &mut &[u8], values: &mut [u64]) -> Option<()> {
 
 fn take_bits(mut bits: &[u8], values: &mut [u64], lowest: u64, width: u32) {
     let mask = mask(width);
+    // `word` holds the `left` bits that were read and not used yet.
     let (mut word, mut left) = (0u64, 0u32);
     for value in values {
         let mut distance = word;

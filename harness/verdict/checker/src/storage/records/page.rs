@@ -9,9 +9,11 @@ use crate::storage::pages::{Page, column};
 
 pub(crate) struct RecordPage(pub(crate) [Record; CHUNK]);
 
-/// Columns contain only the fields that a record has according to its flags.
+/// The first byte of a packed page if its columns contain only the fields that a record has
+/// according to its flags.
 const BY_FLAGS: u8 = 0;
-/// Columns contain all fields, because some record has a field that its flags do not imply.
+/// The first byte if the columns contain all fields, because some record has a field that its flags
+/// do not imply.
 const EVERYTHING: u8 = 1;
 
 /// Predicts the next offset of each log from the last one. Logs that share an entry only make
@@ -19,6 +21,7 @@ const EVERYTHING: u8 = 1;
 #[derive(Default)]
 struct Predicted {
     offsets: [Option<i64>; 32],
+    /// The last offset of any log, which is the prediction for a log without an entry.
     last: i64,
 }
 
@@ -33,7 +36,7 @@ impl Predicted {
     }
 }
 
-/// The fields that a record has according to its flags.
+/// Tells from the flags of a record which of its fields are stored. Each method is one field.
 #[derive(Clone, Copy)]
 struct StoredFields {
     everything: bool,
@@ -106,18 +109,13 @@ impl Column {
         &mut self,
         packed: &mut &[u8],
         records: &mut [Record; CHUNK],
-        with: PageFlags,
+        page_flags: PageFlags,
         has: impl Fn(u16) -> bool,
         mut set: impl FnMut(&mut Record, u64),
     ) -> Option<()> {
-        let count = match with {
-            PageFlags::Same(flags) => {
-                if has(flags) {
-                    CHUNK
-                } else {
-                    0
-                }
-            }
+        let count = match page_flags {
+            PageFlags::Same(flags) if has(flags) => CHUNK,
+            PageFlags::Same(_) => 0,
             PageFlags::Different => records.iter().filter(|record| has(record.flags)).count(),
         };
         column::take(packed, &mut self.values[..count])?;
@@ -142,6 +140,7 @@ enum PageFlags {
     Different,
 }
 
+/// Maps numbers near 0, of either sign, to small unsigned ones, as the varints of Kafka do.
 fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
@@ -161,8 +160,8 @@ impl Page for RecordPage {
 
     fn pack(&self, out: &mut Vec<u8>) {
         let records = &self.0;
-        let everything =
-            !records.iter().all(|record| StoredFields { everything: false }.are_sufficient(record));
+        let by_flags = StoredFields { everything: false };
+        let everything = !records.iter().all(|record| by_flags.are_sufficient(record));
         let has = StoredFields { everything };
         out.push(if everything { EVERYTHING } else { BY_FLAGS });
         let mut column = Column::new();
@@ -197,33 +196,36 @@ impl Page for RecordPage {
         let (rest, records) = (&mut rest, &mut self.0);
         let mut column = Column::new();
         let flags = |record: &mut Record, flags| record.flags = flags as u16;
+        // The flags are not known yet, but every record has this column.
         column.take(rest, records, PageFlags::Same(0), |_| true, flags)?;
         let first = records[0].flags;
         let same = records.iter().all(|record| record.flags == first);
-        let with = if same { PageFlags::Same(first) } else { PageFlags::Different };
+        let page_flags = if same { PageFlags::Same(first) } else { PageFlags::Different };
         let log = |record: &mut Record, log| record.log = log as u32;
-        column.take(rest, records, with, |flags| has.log(flags), log)?;
+        column.take(rest, records, page_flags, |flags| has.log(flags), log)?;
         let mut predicted = Predicted::default();
         let offset = |record: &mut Record, step| {
             record.offset = predicted.offset(record.log).wrapping_add(unzigzag(step));
             predicted.note(record.log, record.offset);
         };
-        column.take(rest, records, with, |flags| has.offset(flags), offset)?;
+        column.take(rest, records, page_flags, |flags| has.offset(flags), offset)?;
         let mut before_ms = 0u32;
         let sent = |record: &mut Record, step| {
             record.sent_ms = before_ms.wrapping_add(step as u32);
             before_ms = record.sent_ms;
         };
-        column.take(rest, records, with, |flags| has.sent(flags), sent)?;
-        let since_sent = |record: &Record, late| record.sent_ms.wrapping_add(late as u32);
-        let done = |record: &mut Record, late: u64| record.done_ms = since_sent(record, late);
-        column.take(rest, records, with, |flags| has.done(flags), done)?;
-        let read = |record: &mut Record, late: u64| record.read_ms = since_sent(record, late);
-        column.take(rest, records, with, |flags| has.read(flags), read)?;
+        column.take(rest, records, page_flags, |flags| has.sent(flags), sent)?;
+        let since_sent = |record: &Record, delay_ms| record.sent_ms.wrapping_add(delay_ms as u32);
+        let done =
+            |record: &mut Record, delay_ms: u64| record.done_ms = since_sent(record, delay_ms);
+        column.take(rest, records, page_flags, |flags| has.done(flags), done)?;
+        let read =
+            |record: &mut Record, delay_ms: u64| record.read_ms = since_sent(record, delay_ms);
+        column.take(rest, records, page_flags, |flags| has.read(flags), read)?;
         let finals = |record: &mut Record, finals| record.finals = finals as u16;
-        column.take(rest, records, with, |flags| has.read(flags), finals)?;
+        column.take(rest, records, page_flags, |flags| has.read(flags), finals)?;
         let first_pass = |record: &mut Record, pass| record.first_pass = pass as u16;
-        column.take(rest, records, with, |flags| has.read(flags), first_pass)?;
+        column.take(rest, records, page_flags, |flags| has.read(flags), first_pass)?;
         rest.is_empty().then_some(())
     }
 }
