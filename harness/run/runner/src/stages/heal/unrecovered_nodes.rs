@@ -182,7 +182,8 @@ pub fn repair(
     let nodes = Vec::from_iter(nodes).join(", ");
     let by_hand = "read the log on the host, and restore the node there";
     if has_records {
-        let root = store.root().display();
+        let root = store.outermost_root().to_string_lossy();
+        let root = plan::shell::quoted(&root);
         return Some(format!(
             "repair {nodes}: `highwater doctor --clean --store {root}`; if that fails, {by_hand}"
         ));
@@ -282,6 +283,13 @@ pub fn assign_logs(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_repair_names_the_store_that_has_the_undo_records() {
+        let of_night = Store::at("my store/nights/runs").inside(&Store::at("my store"));
+        let advice = repair(&[], BTreeSet::from(["n1".to_string()]), &of_night).expect("advice");
+        assert!(advice.contains("`highwater doctor --clean --store 'my store'`"), "{advice}");
+    }
 
     #[test]
     fn the_excerpt_of_a_log_begins_at_the_fatal_error_and_has_no_stack_frames() {
