@@ -235,6 +235,7 @@ fn an_inconsistent_plan_is_rejected_with_help() {
         ("[topic]\nmin_insync_replicas = 0\n", "p.toml:4:23: `min_insync_replicas` is 0"),
         ("[[fault]]\nname = \"kill\"\non = \"leadr\"\n", "did you mean `leader`?"),
         ("[[fault]]\nname = \"kill\"\non = \"n4\"\n", "p.toml:5:6: `n4` is neither a role nor"),
+        ("[[fault]]\nname = \"kill\"\non = \"n01\"\n", "`n01` is neither a role nor"),
         ("[[fault]]\nname = \"kill\"\non = \"successor\"\n", "refers to an earlier step"),
         (
             "[[fault]]\nname = \"kill\"\non = \"coordinator\"\n",

@@ -236,11 +236,11 @@ impl Validator<'_> {
         plan.faults = given
             .filter_map(|(at, raw)| self.read_fault(&format!("fault.{at}"), raw, plan))
             .collect();
-        self.check_total_partitions(plan);
         let given = recipes.into_iter().enumerate().filter(|(_, raw)| is_own(raw.cluster));
         plan.recipes = given
             .filter_map(|(at, raw)| self.read_recipe(&format!("recipe.{at}"), raw, plan))
             .collect();
+        self.check_total_partitions(plan);
         let given = mixes.into_iter().enumerate().filter(|(_, raw)| is_own(raw.cluster));
         plan.mixes =
             given.filter_map(|(at, raw)| self.read_mix(&format!("mix.{at}"), raw, plan)).collect();

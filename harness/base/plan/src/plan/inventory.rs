@@ -42,7 +42,7 @@ impl<Trigger> PlannedRecipe<Trigger> {
         })
     }
 
-    fn faults(&self) -> impl Iterator<Item = Fault> {
+    pub(crate) fn faults(&self) -> impl Iterator<Item = Fault> {
         self.parts().map(|part| part.fault)
     }
 

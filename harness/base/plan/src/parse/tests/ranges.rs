@@ -57,6 +57,11 @@ fn partitions_that_faults_add_count_as_well() {
     plan_with(4).unwrap_or_else(|error| panic!("{error}"));
     let shown = plan_with(5).unwrap_err().to_string();
     assert!(shown.contains("the topic would get 5010 partitions"), "{shown}");
+
+    let recipe = "[[recipe]]\nname = \"grow\"\nevery = \"1s\"\ncount = 5\n\
+                  step = [{ do = \"add-partitions\", partitions = 1000 }]\n";
+    let shown = load("p.toml", &format!("{HEAD}{recipe}"), &[]).unwrap_err().to_string();
+    assert!(shown.contains("the topic would get 5010 partitions"), "{shown}");
 }
 
 #[test]

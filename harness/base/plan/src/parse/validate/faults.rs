@@ -162,7 +162,11 @@ impl Validator<'_> {
         if let Some((_, role, _)) = ROLES.iter().find(|(name, _, _)| *name == text) {
             return Some(role.clone());
         }
-        let number = |prefix: char| text.strip_prefix(prefix)?.parse::<u32>().ok();
+        // `n01` has a valid number, but no node has that name.
+        let number = |prefix: char| {
+            let digits = text.strip_prefix(prefix)?;
+            digits.parse::<u32>().ok().filter(|number| number.to_string() == digits)
+        };
         // The names of an external cluster's nodes follow from their ids, which are not known yet.
         let is_external = plan.target.kind == TargetKind::External;
         let broker = number(BROKER_PREFIX)

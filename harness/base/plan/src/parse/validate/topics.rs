@@ -131,15 +131,20 @@ impl Validator<'_> {
         fits.map(|count| TopicFault::AddPartitions { count })
     }
 
-    /// Rejects faults that together add more partitions than a topic may have.
+    /// Rejects faults and recipes that together add more partitions than a topic may have. Mixes do
+    /// not count: how often they select an entry depends on the seed.
     pub(super) fn check_total_partitions(&mut self, plan: &Plan) {
-        let added = |planned: &PlannedFault| match planned.fault {
+        let added_by = |fault: Fault, trigger: &Recurrence| match fault {
             Fault::Topic(TopicFault::AddPartitions { count }) => {
-                u64::from(count) * u64::from(planned.trigger.count)
+                u64::from(count) * u64::from(trigger.count)
             }
             _ => 0,
         };
-        let added: u64 = plan.faults.iter().map(added).sum();
+        let mut added: u64 =
+            plan.faults.iter().map(|planned| added_by(planned.fault, &planned.trigger)).sum();
+        for recipe in &plan.recipes {
+            added += recipe.faults().map(|fault| added_by(fault, &recipe.trigger)).sum::<u64>();
+        }
         let total = u64::from(plan.topic.partitions) + added;
         if added > 0 && total > PARTITIONS.most {
             let message = format!("the topic would get {total} partitions");
