@@ -36,7 +36,7 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
         return lift_quarantine(&store, cluster, args.json.is_json);
     }
     if args.plan.is_some() || args.options.name_more_than_software() {
-        return cluster::doctor(args);
+        return cluster::doctor(args, quiet);
     }
     let undo_dir = store.undo_dir();
     let mut out = console::terminal::stdout_unless(args.json.is_json);

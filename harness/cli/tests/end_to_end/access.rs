@@ -176,9 +176,9 @@ fn doctor_checks_a_cluster_and_removes_what_a_killed_run_has_left_there() {
     let cluster = Cluster::up(&[]);
     let sandbox = prepared(&cluster, "10m", "10m");
     let pid = cluster.nodes["n1"].process.pid;
-    let checks = in_one_line(
-        &sandbox.run(["doctor", "plan.toml", "--set", "time.deadline=20s"]).code(0).out,
-    );
+    let rehearsal = sandbox.run(["doctor", "plan.toml", "-q", "--set", "time.deadline=20s"]);
+    assert!(!rehearsal.err.contains("baseline"), "-q shows no progress:\n{}", rehearsal.err);
+    let checks = in_one_line(&rehearsal.code(0).out);
     for expected in
         ["can run on this cluster", format!("stall: pid {pid}").as_str(), "200 OK agent"]
     {

@@ -103,6 +103,13 @@ fn open_passes_the_report_to_the_browser() {
 }
 
 #[test]
+fn a_directory_does_not_hide_the_shipped_plan_of_its_name() {
+    let sandbox = Sandbox::new();
+    fs::create_dir(sandbox.path("smoke")).expect("created");
+    sandbox.run(["run", "smoke", "--dry-run"]).code(0);
+}
+
+#[test]
 fn an_unknown_plan_is_reported_with_the_plan_that_was_meant() {
     let similar = "no plan or file `smok`; did you mean `smoke`? (`highwater list plans`)";
     refused(run(&["run", "smok"]), BAD_USAGE, &[similar]);

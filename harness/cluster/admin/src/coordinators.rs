@@ -90,8 +90,9 @@ impl Admin {
         Ok(ids)
     }
 
-    /// Deletes groups without members, with their offsets. A group that does not exist is no error.
-    /// While a group moves to another coordinator, this retries for up to 10 s.
+    /// Deletes groups without members, with their offsets. A group that does not exist is no error,
+    /// and one for which no coordinator is found is skipped. While its coordinator loads or moves
+    /// the group, this retries for up to 10 s.
     ///
     /// # Errors
     /// A broker does not respond, or refuses: NON_EMPTY_GROUP if a group has members.

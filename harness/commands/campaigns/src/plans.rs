@@ -166,7 +166,7 @@ fn read_with(name: &str, overrides: &[Override], present: &Present) -> Result<Lo
     let (file, text) = match shipped::plan(name) {
         _ if name == WATCH => (name.into(), include_str!("watch.toml").into()),
         _ if name == APP => (name.into(), shipped::PROGRAM_PLAN.into()),
-        Some(shipped) if !Path::new(name).exists() => {
+        Some(shipped) if !Path::new(name).is_file() => {
             (format!("{name} (shipped)"), sustainable(shipped.text, IS_OPTIMISED))
         }
         _ => (name.to_string(), read(name)?),

@@ -20,7 +20,7 @@ const HISTORY_BYTES_PER_RECORD: u64 = 50;
 /// The space for a run's logs, metrics and reports.
 const OTHER_BYTES: u64 = 200 << 20;
 
-pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
+pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
     let name = args.plan.as_deref().unwrap_or(shipped::DEFAULT_PLAN);
     let overrides = args.options.overrides()?;
     let plan = plans::load(name, &overrides)?.loaded.plan;
@@ -37,10 +37,10 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     let lines = if args.clean {
         clean(&plan, &store)?
     } else {
-        args.options.fetch_kafka(ProgressMode::Auto)?;
+        args.options.fetch_kafka(ProgressMode::Auto.unless(quiet))?;
         match is_local && plan.mirror.is_none() {
             true => check_clients(&plan, &store),
-            false => check(name, &overrides, &plan, &store)?,
+            false => check(name, &overrides, &plan, &store, quiet)?,
         }
     };
     let mut out = console::terminal::stdout_unless(args.json.is_json);
@@ -104,7 +104,13 @@ fn check_clients(plan: &Plan, store: &Store) -> Vec<Line> {
 }
 
 /// Checks addresses, nodes and the store, and rehearses the plan if all of them are in order.
-fn check(name: &str, overrides: &[Override], plan: &Plan, store: &Store) -> Result<Vec<Line>> {
+fn check(
+    name: &str,
+    overrides: &[Override],
+    plan: &Plan,
+    store: &Store,
+    quiet: bool,
+) -> Result<Vec<Line>> {
     let (mut lines, mut sizes) = (Vec::new(), Vec::new());
     for (site, own) in Site::ALL.into_iter().zip(plan.sites()) {
         if own.target.kind != TargetKind::External {
@@ -119,7 +125,7 @@ fn check(name: &str, overrides: &[Override], plan: &Plan, store: &Store) -> Resu
         }
     }
     if plan.mirror.is_some()
-        && let Err(error) = runner::fetch(plan, ProgressMode::Auto)
+        && let Err(error) = runner::fetch(plan, ProgressMode::Auto.unless(quiet))
     {
         lines.push(("mirror".to_string(), Err(format!("{error:#}"))));
     }
@@ -130,7 +136,7 @@ fn check(name: &str, overrides: &[Override], plan: &Plan, store: &Store) -> Resu
     }
     match plans::for_clusters(name, overrides, sizes) {
         Ok(found) if lines.iter().all(|(_, result)| result.is_ok()) => {
-            lines.extend(rehearse(name, &found, store)?)
+            lines.extend(rehearse(name, &found, store, quiet)?)
         }
         Ok(_) => {}
         Err(error) => lines.push((name.to_string(), Err(format!("{error:#}")))),
@@ -139,7 +145,7 @@ fn check(name: &str, overrides: &[Override], plan: &Plan, store: &Store) -> Resu
 }
 
 /// Rehearses the plan, or each run of its comparison.
-fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> {
+fn rehearse(name: &str, found: &LoadedPlan, store: &Store, quiet: bool) -> Result<Vec<Line>> {
     let layout = Layout::for_plan(&found.loaded);
     let with_faults = layout.groups.iter().filter(|group| group.column.is_some());
     let mut runs = Vec::from_iter(with_faults.map(|group| (layout.title(group), &group.plans[..])));
@@ -158,7 +164,7 @@ fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> 
             text: &found.text,
             seed: plans::drawn_seed(),
             store,
-            progress: ProgressMode::Lines,
+            progress: ProgressMode::Lines.unless(quiet),
             keep_data: false,
             again: String::new(),
             interrupt: &interrupt,
