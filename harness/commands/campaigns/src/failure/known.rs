@@ -109,6 +109,7 @@ static KNOWN: &[Traces] = &[
             Kind::G1b,
             Kind::TornTransaction,
             Kind::StaleEpochWrite,
+            Kind::PollSkip,
             Kind::Stuck,
         ],
         causes: &["abort marker"],
@@ -279,20 +280,21 @@ pub fn recognise_consequence(
     run: &Evidence,
 ) -> Option<&'static Bug> {
     let explains_it = |other: &&Violation| {
-        is_torn_by_read(violation, other) || is_replaced_by_phantoms(violation, other)
+        follows_from_aborted_read(violation, other) || is_replaced_by_phantoms(violation, other)
     };
     all.iter().filter(explains_it).find_map(|other| recognise(other, run))
 }
 
-/// Whether an aborted transaction is torn because readers have received some of its records.
-fn is_torn_by_read(torn: &Violation, read: &Violation) -> bool {
+/// Whether an aborted transaction is torn, or counts as the write of a fenced producer, because
+/// readers have received some of its records.
+fn follows_from_aborted_read(effect: &Violation, read: &Violation) -> bool {
     let abort = |violation: &Violation, kind: Kind| {
         let finding = violation.finding.filter(|_| violation.check == Some(kind.as_str()))?;
         let step = finding.evidence.iter().find(|step| step.what == "fail")?;
         Some((step.session, step.at_ms))
     };
-    let torn_abort = abort(torn, Kind::TornTransaction);
-    torn_abort.is_some() && torn_abort == abort(read, Kind::G1a)
+    let own = abort(effect, Kind::TornTransaction).or(abort(effect, Kind::StaleEpochWrite));
+    own.is_some() && own == abort(read, Kind::G1a)
 }
 
 /// Whether records are lost because the leader has acknowledged others in their place, which no

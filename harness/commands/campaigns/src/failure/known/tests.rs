@@ -16,8 +16,8 @@ struct Case {
     release: Option<[u32; 3]>,
     client: &'static str,
     check: &'static str,
-    /// The records' transaction is also reported as torn, on another partition.
-    is_torn: bool,
+    /// Another check that reports the records' transaction, on another partition.
+    also: Option<&'static str>,
     removal: &'static str,
     /// Its name, and its end.
     fault: (&'static str, u64),
@@ -36,7 +36,7 @@ const LOSS: Case = Case {
     release: Some([4, 3, 1]),
     client: "librdkafka 2.16.0",
     check: "lost-write",
-    is_torn: false,
+    also: None,
     removal: "null",
     fault: ("kill", 5_000),
     api: "end-txn",
@@ -114,13 +114,13 @@ impl Case {
             timeline: Some(&timeline),
             ..Violation::default()
         });
-        let torn = self.is_torn.then(|| Violation {
-            check: Some("torn-transaction"),
+        let other = self.also.map(|check| Violation {
+            check: Some(check),
             partition: Some(("t", 0)),
             finding: Some(&finding),
             ..Violation::default()
         });
-        let failures = distinct(&Vec::from_iter(violations.chain(torn)), &run);
+        let failures = distinct(&Vec::from_iter(violations.chain(other)), &run);
         failures
             .into_iter()
             .map(|failure| failure.signature.known.unwrap_or("new".into()))
@@ -172,6 +172,7 @@ fn a_skipped_marker_explains_only_its_partition() {
     let log = &["Couldn't find leader endpoint for partitions Set(t-1) while trying to send"];
     let case = Case { check: "G1a", log, ..LOSS };
     assert_eq!(case.on(&[1, 2]), ["skipped-markers", "new"]);
+    Case { check: "poll-skip", ..case }.is("skipped-markers");
     Case { release: Some([4, 1, 0]), ..case }.is("new");
 }
 
@@ -292,9 +293,11 @@ fn a_torn_transaction_belongs_to_the_known_bug_that_shows_its_aborted_records() 
         "[partition=t-1] Reloading the producer state snapshots",
         "[partition=t-1] Wrote producer snapshot at offset 30 with 0 producer ids",
     ];
-    let case = Case { check: "G1a", is_torn: true, log: LINES, ..LOSS };
-    assert_eq!(case.on(&[1]), ["tiered-aborted-reads"]);
-    assert_eq!(case.on(&[11]), ["new", "new"]);
+    for other in ["torn-transaction", "stale-epoch-write"] {
+        let case = Case { check: "G1a", also: Some(other), log: LINES, ..LOSS };
+        assert_eq!(case.on(&[1]), ["tiered-aborted-reads"]);
+        assert_eq!(case.on(&[11]), ["new", "new"]);
+    }
 }
 
 #[test]
