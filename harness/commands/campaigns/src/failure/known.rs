@@ -110,6 +110,7 @@ static KNOWN: &[Traces] = &[
             Kind::TornTransaction,
             Kind::StaleEpochWrite,
             Kind::PollSkip,
+            Kind::LostCommit,
             Kind::Stuck,
         ],
         causes: &["abort marker"],
@@ -280,7 +281,9 @@ pub fn recognise_consequence(
     run: &Evidence,
 ) -> Option<&'static Bug> {
     let explains_it = |other: &&Violation| {
-        follows_from_aborted_read(violation, other) || is_replaced_by_phantoms(violation, other)
+        follows_from_aborted_read(violation, other)
+            || is_replaced_by_phantoms(violation, other)
+            || is_repeated_after_lost_commit(violation, other)
     };
     all.iter().filter(explains_it).find_map(|other| recognise(other, run))
 }
@@ -307,4 +310,15 @@ fn is_replaced_by_phantoms(lost: &Violation, phantoms: &Violation) -> bool {
     let Some((log, first, last)) = offsets(lost, Kind::LostWrite) else { return false };
     let Some((other_log, from, to)) = offsets(phantoms, Kind::Phantom) else { return false };
     lost.cause == Some("overwritten") && other_log == log && from <= first && last <= to
+}
+
+/// Whether a group processed records again because the commit that covered them was lost.
+fn is_repeated_after_lost_commit(repeated: &Violation, lost: &Violation) -> bool {
+    let (Some(again), Some(commit)) = (repeated.finding, lost.finding) else { return false };
+    // The committed offset is that of the next record.
+    let is_covered = again.last_offset.zip(commit.first_offset).is_some_and(|(at, end)| at < end);
+    repeated.check == Some(Kind::Repeated.as_str())
+        && lost.check == Some(Kind::LostCommit.as_str())
+        && again.log == commit.log
+        && is_covered
 }

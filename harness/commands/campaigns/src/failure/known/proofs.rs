@@ -6,6 +6,7 @@
 use crate::failure::evidence::*;
 use model::cluster::PartitionState;
 use model::fault::{Destroys, FaultRecord};
+use model::finding::Kind;
 use model::loss_timeline::{ElectedFrom, LogEvent, Removal};
 use reports::Violation;
 use std::ops::RangeInclusive;
@@ -142,11 +143,21 @@ pub fn end_txn_released(violation: &Violation, run: &Evidence) -> Option<bool> {
 }
 
 /// A coordinator skipped a marker for the partition while the records' transaction could be open.
+/// For a lost commit, that is a partition of `__consumer_offsets`.
 pub fn marker_skipped(violation: &Violation, run: &Evidence) -> Option<bool> {
     /// The default of `transaction.timeout.ms`.
     const OPEN_MS_MAX: u64 = 60_000;
-    let sent_ms = violation.finding?.evidence.iter().find(|step| step.what == "send")?.at_ms;
-    let skips = run.logged(MARKER_SKIPPED, violation.partition?);
+    let is_commit = violation.check == Some(Kind::LostCommit.as_str());
+    let first_step = if is_commit { "commit" } else { "send" };
+    let sent_ms = violation.finding?.evidence.iter().find(|step| step.what == first_step)?.at_ms;
+    let skips = if is_commit {
+        let is_of_offsets = |entry: &&LogEntry| {
+            entry.text.contains(MARKER_SKIPPED) && entry.text.contains("__consumer_offsets-")
+        };
+        run.entries.iter().filter(is_of_offsets).collect()
+    } else {
+        run.logged(MARKER_SKIPPED, violation.partition?)
+    };
     Some(skips.iter().any(|skip| (sent_ms..=sent_ms + OPEN_MS_MAX).contains(&skip.at_ms)))
 }
 

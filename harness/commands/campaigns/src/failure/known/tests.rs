@@ -71,7 +71,8 @@ impl Case {
         });
         let search = operation(model::finding::SKIPPED_BY_SEARCH, 5_042);
         let (send, abort) = (operation("send", 5_000), operation("fail", 6_000));
-        let operations = from_value(json!([send, search, abort, operation("polled", 9_000)]));
+        let (read, commit) = (operation("polled", 9_000), operation("commit", 5_000));
+        let operations = from_value(json!([send, search, abort, read, commit]));
         let finding =
             Finding { evidence: operations.unwrap(), ..from_value(fields.clone()).unwrap() };
         let timeline: LossTimeline = from_value(fields.clone()).unwrap();
@@ -174,6 +175,35 @@ fn a_skipped_marker_explains_only_its_partition() {
     assert_eq!(case.on(&[1, 2]), ["skipped-markers", "new"]);
     Case { check: "poll-skip", ..case }.is("skipped-markers");
     Case { release: Some([4, 1, 0]), ..case }.is("new");
+}
+
+#[test]
+fn a_skipped_marker_explains_a_lost_commit_only_in_the_topic_of_offsets() {
+    let case = Case { check: "lost-commit", ..LOSS };
+    let log = &["Couldn't find leader endpoint for partitions Set(__consumer_offsets-2) while"];
+    Case { log, ..case }.is("skipped-markers");
+    Case { log: &["Couldn't find leader endpoint for partitions Set(t-1) while"], ..case }
+        .is("new");
+}
+
+#[test]
+fn a_lost_commit_explains_only_the_repetition_of_the_records_below_it() {
+    let at = |kind: &str, offset: i64| -> Finding {
+        let fields = json!({
+            "kind": kind, "log": {"topic": 0, "partition": 1}, "topic": "t", "count": 1,
+            "first_offset": offset, "last_offset": offset, "because": "", "ids": [], "evidence": [],
+        });
+        from_value(fields).unwrap()
+    };
+    let commit = at("lost-commit", 27);
+    let lost =
+        Violation { check: Some("lost-commit"), finding: Some(&commit), ..Violation::default() };
+    for (offset, is_explained) in [(26, true), (27, false)] {
+        let again = at("repeated", offset);
+        let repeated =
+            Violation { check: Some("repeated"), finding: Some(&again), ..Violation::default() };
+        assert_eq!(is_repeated_after_lost_commit(&repeated, &lost), is_explained);
+    }
 }
 
 #[test]
