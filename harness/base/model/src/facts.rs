@@ -6,6 +6,7 @@ use crate::settings::{ProducerSettings, TopicSettings};
 use crate::tiers::TierFacts;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// One topic id and its settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,6 +110,9 @@ pub struct HistoryFacts {
     pub has_unknown_reader: bool,
     /// A member of a share group has reported the delivery counts of its records.
     pub has_acquisitions: bool,
+    /// The sessions of librdkafka's consumers that do not have `auto.offset.reset=error`. If one
+    /// finds its log truncated, it moves its position back without an event.
+    pub self_resetting_readers: BTreeSet<u32>,
     /// In the order of time.
     pub harness_pauses: Vec<HarnessPause>,
     /// `None`: the run did not test tiered storage.

@@ -421,6 +421,12 @@ impl Checker {
                 if settings.isolation == Isolation::ReadCommitted {
                     self.transactions.add_committed_reader(*session);
                 }
+                let reset = settings.properties.get("auto.offset.reset");
+                if settings.library.starts_with("librdkafka")
+                    && reset.is_none_or(|policy| policy != "error")
+                {
+                    self.facts.self_resetting_readers.insert(session.0);
+                }
                 self.groups.add_member(*session, settings.group.as_ref());
             }
             Event::PassBegan { reader, pass, kind } => self.begin_pass(*reader, *pass, *kind),

@@ -102,6 +102,20 @@ fn promises_that_do_not_depend_on_the_settings() {
 }
 
 #[test]
+fn after_a_new_leader_epoch_librdkafka_may_have_moved_a_member_back() {
+    let reading = |kind, epoch_ms, session, verdict| {
+        let mut run = all(2).seen(epoch_ms, 2, 2, &[1, 2, 3]).found(kind, 1, None);
+        run.facts.self_resetting_readers.insert(session);
+        assert_eq!(part(&run.judge(), "reading").verdict, verdict, "{kind:?} {epoch_ms} {session}");
+    };
+    // Session 9 polled at 20 s.
+    reading(Kind::NonmonotonicPoll, 19_000, 9, VerdictKind::Unknown);
+    reading(Kind::NonmonotonicPoll, 30_000, 9, VerdictKind::Broken);
+    reading(Kind::NonmonotonicPoll, 19_000, 8, VerdictKind::Broken);
+    reading(Kind::PollSkip, 19_000, 9, VerdictKind::Broken);
+}
+
+#[test]
 fn readers_of_a_log_with_a_lifted_promise_may_miss_records() {
     let wiped = || all(1).seen(19_000, 1, 1, &[1]).wiped("n1", 30_000);
     for kind in [Kind::PollSkip, Kind::NonmonotonicPoll, Kind::Reappeared] {

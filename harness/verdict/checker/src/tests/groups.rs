@@ -88,6 +88,24 @@ fn a_group_that_processes_every_record_once_is_valid() {
     all_valid(&report);
 }
 
+#[test]
+fn only_librdkafka_with_a_reset_policy_moves_a_reader_by_itself() {
+    let opened = |session, library: &str, policy: &str| {
+        let settings = ConsumerSettings {
+            isolation: Isolation::ReadUncommitted,
+            group: None,
+            properties: [("auto.offset.reset".into(), policy.into())].into(),
+            library: library.into(),
+        };
+        Event::ConsumerOpened { session: Session(session), name: "reader".into(), settings }
+    };
+    let history = History::new()
+        .event(opened(70, "librdkafka 2.16.0", "earliest"))
+        .event(opened(71, "librdkafka 2.16.0", "error"))
+        .event(opened(72, "java 4.3.1", "earliest"));
+    assert_eq!(history.check().facts.self_resetting_readers, [70].into());
+}
+
 /// Regression test, found on Apache Kafka: the partition had no leader during the final reads.
 #[test]
 fn a_member_skips_no_deleted_record_although_the_final_reads_are_missing() {

@@ -3,6 +3,8 @@
 use crate::Inputs;
 use crate::coverage::{Acknowledged, acknowledged, coverage};
 use crate::ruling::{Ruling, broken_unless_lifted, judge_findings};
+use crate::timeline::{SLACK_MS, Timeline};
+use model::cluster::PartitionState;
 use model::facts::ProducerFacts;
 use model::finding::{Finding, Kind};
 use model::settings::{Acks, ProducerSettings};
@@ -215,6 +217,28 @@ pub(crate) fn reading(inputs: &Inputs) -> Promise {
          unless its own seeks explain a gap",
         &kinds,
         inputs,
-        |finding| broken_unless_lifted(finding, inputs),
+        |finding| match broken_unless_lifted(finding, inputs) {
+            Ruling::Broken if may_have_moved_itself(finding, inputs) => Ruling::Unknown(
+                "after a new leader epoch, librdkafka may move a group member back to the end of \
+                 an earlier epoch without reporting it; repeat the run with --client java"
+                    .into(),
+            ),
+            ruling => ruling,
+        },
     )
+}
+
+/// Whether librdkafka may have moved the reader back by itself. It validates its position in each
+/// new leader epoch, and has been seen to find a truncation where there was none
+/// (docs/reference/outcomes.md).
+fn may_have_moved_itself(finding: &Finding, inputs: &Inputs) -> bool {
+    let (Some(poll), Some(log)) = (finding.evidence.first(), inputs.log(finding.log)) else {
+        return false;
+    };
+    let is_earlier_new_epoch = |[before, after]: &[&PartitionState; 2]| {
+        after.leader_epoch > before.leader_epoch && after.at_ms <= poll.at_ms + SLACK_MS
+    };
+    finding.kind == Kind::NonmonotonicPoll
+        && inputs.facts.self_resetting_readers.contains(&poll.session)
+        && Timeline::new(log, inputs).states.array_windows().any(is_earlier_new_epoch)
 }
