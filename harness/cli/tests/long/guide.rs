@@ -46,7 +46,9 @@ fn clients() {
     let Some(_) = skipped::kafka_home() else { return };
     // Debian installs kafka-python for its own Python.
     let driver = Replace("/usr/bin/python3 docs/guide/driver.py");
-    Reader::open("clients").follow(&[("python3 driver.py", driver)]);
+    // A leader that moves during the stall can stop this producer (docs/reference/drivers.md).
+    let java = Replace("java:3.9.1 --set target.properties.auto.leader.rebalance.enable=false");
+    Reader::open("clients").follow(&[("python3 driver.py", driver), ("java:3.9.1", java)]);
 }
 
 #[test]
