@@ -6,7 +6,7 @@ use crate::objectives;
 use model::objective::ObjectiveStatus;
 use model::verdict::VerdictKind;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// `summary.md` of the last night: one line, then what needs attention.
 pub fn markdown(nights: &Nights) -> String {
@@ -88,13 +88,29 @@ pub(super) fn remarks(night: &Night, earlier: &[Night]) -> Vec<String> {
         let cells = Vec::from_iter(alike.iter().map(|run| run.cell.as_str())).join(", ");
         remarks.push(format!("{cells}: unknown, {}", alike[0].because));
     }
-    let caveats: BTreeSet<&String> = night.runs.iter().flat_map(|run| &run.caveats).collect();
-    remarks.extend(caveats.into_iter().cloned());
+    remarks.extend(caveats(night));
     let not_run = night.not_run.iter();
     remarks.extend(
         not_run.map(|skipped| format!("{} did not run: {}", skipped.cell, skipped.because)),
     );
     remarks
+}
+
+/// Each caveat once. One that applies only to some runs names their cells, unless its text does.
+fn caveats(night: &Night) -> Vec<String> {
+    let mut cells_by_caveat: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for run in &night.runs {
+        for caveat in &run.caveats {
+            cells_by_caveat.entry(caveat).or_default().push(&run.cell);
+        }
+    }
+    let line = |(caveat, cells): (&str, Vec<&str>)| {
+        if cells.len() == night.runs.len() || caveat.starts_with("not checked by ") {
+            return caveat.to_string();
+        }
+        format!("{}: {caveat}", cells.join(", "))
+    };
+    cells_by_caveat.into_iter().map(line).collect()
 }
 
 fn open_line(open: &OpenFinding) -> String {

@@ -279,6 +279,14 @@ fn the_summary_names_what_was_not_checked() {
     assert!(summary.contains("- not checked: replicas"), "{summary}");
 }
 
+#[test]
+fn a_caveat_of_some_runs_names_them() {
+    let mut nights = night_with(VerdictKind::Held, 0, Count::Known(0));
+    nights.nights[0].runs[1].caveats.push("not checked: replicas".into());
+    let summary = markdown(&nights);
+    assert!(summary.contains("- weak: not checked: replicas"), "{summary}");
+}
+
 /// One night with a run that held, and with this one.
 fn night_with(verdict: VerdictKind, acknowledged: u64, all_lost: Count) -> Nights {
     let held = run(0, 5.0);
