@@ -111,7 +111,7 @@ fn without_losses(facts: &Facts, worst: Option<&Incident>) -> (String, Preventio
         }
         (VerdictKind::NotPromised, None) => Prevention::note(DO_NOT_RELY),
         (VerdictKind::Held, None) if !verdict.weaker_defaults.is_empty() => Prevention::note(
-            "Give your topics the tested settings: the cluster's defaults are weaker.",
+            "Test the cluster's defaults too, if your topics have them: they are weaker.",
         ),
         (VerdictKind::Held, None) if is_watch(verdict) => Prevention::note(format!(
             "Nothing for durability: the settings kept their promise through {}.",

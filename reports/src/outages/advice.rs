@@ -133,7 +133,7 @@ fn without_setting(kind: PhaseKind) -> &'static str {
             "No timeout shortens that: it lasts until a broker with the data is available."
         }
         PhaseKind::Undetected => "A longer fault shows whether the cluster ends such an outage.",
-        PhaseKind::Retry => "No setting would shorten that much.",
+        PhaseKind::Retry => "No setting would make this much shorter.",
         PhaseKind::NoWrites => "It ends with the outage, or the loss, of the writes.",
         _ => "No known setting agrees with that time; the nodes' logs may show the cause.",
     }

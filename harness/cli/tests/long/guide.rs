@@ -135,7 +135,13 @@ fn nightly() {
 #[test]
 fn outages() {
     // `plan::` runs the default plan, and the test `your_cluster` runs it on a cluster.
-    Reader::open("outages").with_cluster().follow(&[("--open", DryRun), ("--cluster", DryRun)]);
+    Reader::open("outages").with_cluster().follow(&[
+        ("--open", DryRun),
+        ("--cluster", DryRun),
+        // Nothing happens to the cluster.
+        ("./restart-broker.sh", Replace("true")),
+        ("highwater watch", Exit(UNKNOWN)),
+    ]);
 }
 
 #[test]

@@ -107,7 +107,7 @@ fn record_settings(record: &mut RunRecord, started: &StartedCluster, testbed: &T
     if !record.weaker_defaults.is_empty() {
         record.warnings.push(format!(
             "the verdict does not apply to topics with the cluster's defaults {}; to test them, \
-             use these values in [topic]",
+             use --like with such a topic, or these values in [topic]",
             record.weaker_defaults.join(", ")
         ));
     }
