@@ -153,13 +153,17 @@ impl<'a> ClientPhases<'a> {
         if length_ms > self.retry_ms_max() {
             return None;
         }
-        let backoff = if former == FormerLeader::Closed { self.client.backoff() } else { None };
+        // A lower backoff does not shorten a wait that is longer than the backoff.
+        let governs = |backoff: &Timeout| {
+            former == FormerLeader::Closed && length_ms <= with_jitter_ms(backoff) + OUTAGE_MS_MIN
+        };
+        let backoff = self.client.backoff().filter(governs);
         Some((PhaseKind::Retry, backoff.map(|backoff| backoff.setting)))
     }
 
-    /// The longest wait for a retry. Both libraries add up to 20 % to a backoff (KIP-580).
+    /// The longest wait for a retry.
     fn retry_ms_max(&self) -> u64 {
-        self.client.backoff().map_or(0, |backoff| backoff.ms * 6 / 5) + TOLERANCE_MS
+        self.client.backoff().as_ref().map_or(0, with_jitter_ms) + TOLERANCE_MS
     }
 
     fn former_leader(&self, fault: &FaultRecord, time: &Range<u64>) -> FormerLeader {
@@ -239,4 +243,9 @@ impl<'a> ClientPhases<'a> {
                 .contains(&time.end)
         })
     }
+}
+
+/// Both libraries add up to 20 % to a backoff (KIP-580).
+fn with_jitter_ms(backoff: &Timeout) -> u64 {
+    backoff.ms * 6 / 5
 }

@@ -148,6 +148,13 @@ fn after_a_kill_the_session_expires_and_the_client_retries() {
 }
 
 #[test]
+fn a_retry_that_is_much_longer_than_the_backoff_names_no_setting() {
+    let mut run = Run::librdkafka().fault("kill", "n1", 25_000).state(9_858, 2, &[2, 3]);
+    run.facts.producers[0].properties.insert("retry.backoff.max.ms".into(), "200".into());
+    run.writes(10_858).assert_phases(&[(LeaderDetection, 9_858, SESSION), (Retry, 1_000, "")]);
+}
+
+#[test]
 fn after_a_stall_or_a_split_each_library_waits_for_its_own_timeout() {
     for (library, name, length_ms, timeout) in [
         ("librdkafka 2.16.0", "stall", 61_363, "socket.timeout.ms"),
