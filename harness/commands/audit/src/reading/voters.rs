@@ -4,7 +4,10 @@ use admin::{AdminError, QuorumState};
 
 /// The time between two descriptions of the quorum.
 pub const INTERVAL_MS: u64 = 200;
-const DESCRIPTIONS_MAX: usize = 15;
+/// A voter is silent if it has not fetched during so many descriptions by one leader.
+const DESCRIPTIONS_PER_LEADER: usize = 15;
+/// The limit if elections do not end.
+const DESCRIPTIONS_MAX: usize = 4 * DESCRIPTIONS_PER_LEADER;
 
 /// Describes the quorum until each voter has fetched after the `first` description. The others
 /// count as silent. Before Kafka 3.3, which reports no fetches, this returns `first`.
@@ -17,14 +20,17 @@ pub fn confirm(
         return Ok(first);
     }
     let mut latest = first.clone();
+    let mut descriptions = 0;
     for _ in 0..DESCRIPTIONS_MAX {
         latest = describe_again()?;
         // A new leader has another clock, so the comparison starts again.
         if latest.epoch != first.epoch {
             first = latest.clone();
+            descriptions = 0;
         }
+        descriptions += 1;
         latest.silent_voters = latest.silent_since(first.leader_time_ms());
-        if latest.silent_voters.is_empty() {
+        if latest.silent_voters.is_empty() || descriptions == DESCRIPTIONS_PER_LEADER {
             break;
         }
     }
@@ -48,5 +54,22 @@ mod tests {
             let confirmed = confirm(states.next().unwrap(), || Ok(states.next().unwrap()));
             assert_eq!(confirmed.unwrap().silent_voters, silent);
         }
+    }
+
+    #[test]
+    fn voters_have_time_to_fetch_from_a_leader_that_was_elected_late() {
+        let elected_ms = 1_000 + 200 * DESCRIPTIONS_PER_LEADER as i64;
+        let mut states = (1_000..).step_by(200).map(|now_ms: i64| {
+            let fetch_ms = if now_ms > elected_ms { now_ms } else { 900 };
+            QuorumState {
+                leader: 1,
+                epoch: i32::from(now_ms >= elected_ms),
+                voters: vec![1, 2, 3],
+                last_fetch_ms: [(1, now_ms), (2, fetch_ms), (3, fetch_ms)].into(),
+                ..QuorumState::default()
+            }
+        });
+        let confirmed = confirm(states.next().unwrap(), || Ok(states.next().unwrap()));
+        assert!(confirmed.unwrap().silent_voters.is_empty());
     }
 }
