@@ -96,7 +96,7 @@ pub(super) fn remarks(night: &Night, earlier: &[Night]) -> Vec<String> {
     remarks
 }
 
-/// Each caveat once. One that applies only to some runs names their cells, unless its text does.
+/// Each caveat once. One that applies only to some runs names their cells.
 fn caveats(night: &Night) -> Vec<String> {
     let mut cells_by_caveat: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for run in &night.runs {
@@ -105,7 +105,7 @@ fn caveats(night: &Night) -> Vec<String> {
         }
     }
     let line = |(caveat, cells): (&str, Vec<&str>)| {
-        if cells.len() == night.runs.len() || caveat.starts_with("not checked by ") {
+        if cells.len() == night.runs.len() {
             return caveat.to_string();
         }
         format!("{}: {caveat}", cells.join(", "))

@@ -61,7 +61,7 @@ impl Candidate {
         let mut faults = self.plan.sites().flat_map(Plan::faults);
         let spares_nodes =
             !drill_kills_nodes && faults.all(|fault| fault.resource() == Resource::Clients);
-        spares_nodes.then(|| format!("not checked by {}: failures of brokers", self.plan.name))
+        spares_nodes.then(|| "not checked: failures of brokers".to_string())
     }
 
     /// Whether it should end in time. The first run of a night only has to fit as planned:

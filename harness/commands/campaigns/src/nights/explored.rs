@@ -45,7 +45,7 @@ pub fn result(exploration: &Exploration) -> NightRun {
         because: format!("{}{why}; states: {}", exploration.because, exploration.states.summary()),
         objectives: Vec::new(),
         loss: None,
-        caveats: not_checked.map(|what| format!("not checked by {CELL}: {what}")).collect(),
+        caveats: not_checked.map(|what| format!("not checked: {what}")).collect(),
         report: Some(format!("{RUNS}/{CELL}/{}/report.html", name.display())),
         findings: exploration.findings.iter().map(finding).collect(),
         resolved: Vec::new(),
