@@ -3,6 +3,7 @@
 use crate::connection::{Admin, AdminError, Api};
 use crate::describe::{check, topic_name};
 use crate::topics::NO_LEADER_EPOCH;
+use model::settings::Acks;
 use wire::batch::{BatchBuilder, Compression};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::produce_response::PartitionProduceResponse;
@@ -11,18 +12,25 @@ use wire::messages::{ProduceRequest, ProduceResponse};
 const TIMEOUT_MS: i32 = 10_000;
 
 impl Admin {
-    /// Appends a record to partition 0, and returns its offset. `acks`: 1, or -1 for all in-sync
-    /// replicas.
+    /// Appends a record to partition 0, and returns its offset.
     ///
     /// # Errors
     /// The broker does not respond, or returns an error. The record may have been appended.
+    ///
+    /// # Panics
+    /// With [`Acks::None`], to which a broker sends no response.
     pub fn append(
         &mut self,
         leader: i32,
         topic: &str,
-        acks: i16,
+        acks: Acks,
         wall_ms: i64,
     ) -> Result<i64, AdminError> {
+        let acks = match acks {
+            Acks::None => panic!("the offset is known only from a response"),
+            Acks::Leader => 1,
+            Acks::All => -1,
+        };
         let request = one_record_request(topic, 0, wall_ms).with_acks(acks);
         let (address, response) = self.send_to_broker(leader, Api::PRODUCE, &request)?;
         produce_result(&address, response).map(|result| result.base_offset)

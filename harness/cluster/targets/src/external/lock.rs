@@ -10,6 +10,7 @@ use super::names::{is_lock, lock_topic};
 use admin::refusals::explained;
 use admin::{Admin, AdminError, Bootstrap, NewTopic, OffsetSpec};
 use console::note;
+use model::settings::Acks;
 use running_time::{Instant, wall_ms};
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -261,8 +262,7 @@ impl Holder {
             return Ok(false);
         }
         let leader = topic.partitions.first().map_or(-1, |partition| partition.leader);
-        let acks = 1;
-        let offset = self.admin.append(leader, &self.topic, acks, wall_ms())?;
+        let offset = self.admin.append(leader, &self.topic, Acks::Leader, wall_ms())?;
         let next = Renewal { wall_ms: wall_ms(), offset };
         let is_held = has_ids || self.last.is_followed_by(next);
         match is_held {

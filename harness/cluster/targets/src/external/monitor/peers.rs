@@ -6,6 +6,7 @@
 use super::Shared;
 use super::state::{Reach, Sample};
 use admin::{Admin, AdminError, NewTopic, OffsetSpec};
+use model::settings::Acks;
 use running_time::background::Stop;
 use running_time::{Instant, wait_for, wall_ms};
 use std::time::Duration;
@@ -15,7 +16,6 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// may wait longer between two fetches.
 const FIRST_ATTEMPT: Duration = Duration::from_secs(10);
 const REPLICAS: usize = 3;
-const ACKS_ALL: i16 = -1;
 
 pub struct Prober {
     pub admin: Admin,
@@ -108,7 +108,7 @@ fn replicate(admin: &mut Admin, name: &str, replicas: &[i32]) -> Result<Reach, A
     if partition.replicas != replicas {
         return Ok(Reach::Unknown("the cluster ignores the assignment of replicas".into()));
     }
-    admin.append(leader, name, ACKS_ALL, wall_ms())?;
+    admin.append(leader, name, Acks::All, wall_ms())?;
     // The leader also acknowledges a record after it has removed its followers from the ISR. An
     // earlier record of this topic suffices: a cluster may acknowledge before its followers fetch.
     for follower in followers {

@@ -6,12 +6,11 @@ use crate::request::Mode;
 use crate::variant::ActiveVariant;
 use admin::Admin;
 use anyhow::{Result, bail};
+use model::settings::Acks;
 use plan::TargetKind;
 use running_time::wall_ms;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-
-const ACKS_ALL: i16 = -1;
 
 impl FaultStage<'_, '_> {
     /// Fails if the cluster refuses the workload, so that waiting cannot help. Call it only before
@@ -63,7 +62,7 @@ impl FaultStage<'_, '_> {
             let topic = variant.topic();
             let appended = admin
                 .first_leader(topic)
-                .and_then(|leader| admin.append(leader, topic, ACKS_ALL, wall_ms()));
+                .and_then(|leader| admin.append(leader, topic, Acks::All, wall_ms()));
             errors.extend(appended.err().map(|error| error.to_string()));
         }
         errors
