@@ -74,7 +74,7 @@ impl Nemesis {
                 active.extend(now_ms + OVERLAP_MS);
                 record.evidence.push(evidence!(
                     "failover",
-                    "{successor} had replaced it after {took_ms} ms",
+                    "{successor} was seen in its role after {took_ms} ms",
                     successor = self.topology.name(successor).unwrap_or("another node"),
                     took_ms = took_ms,
                 ));

@@ -82,7 +82,10 @@ fn why(report: &Report, Finding { kind, cause, output, count, .. }: &Finding) ->
     };
     let dropped = |how: &str| format!("The program dropped {them}{how}.");
     match cause {
-        Cause::NotSent => dropped(&format!(" without an attempt to write to {output}")),
+        Cause::NotSent => format!(
+            "No request to {output} had {them}: the program dropped {them}, or its producer did \
+             not get to send {them}."
+        ),
         Cause::NotRetried { error: Some(error) } => {
             dropped(&format!(": a broker responded with {error}, and it gave up"))
         }

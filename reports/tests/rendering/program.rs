@@ -72,9 +72,7 @@ fn each_format_has_the_loss_and_its_cause() {
     for render in [text::run, markdown::render, html::render] {
         let report = render(&run_with_losses());
         let words = Vec::from_iter(report.split_whitespace()).join(" ");
-        for part in
-            ["1,217 of 22,000 records were lost", "without an attempt to write", "not confirmed"]
-        {
+        for part in ["1,217 of 22,000 records were lost", "No request to", "not confirmed"] {
             assert!(words.contains(part), "{part}: {report}");
         }
     }

@@ -481,7 +481,11 @@ impl Worker {
         match client.fatal_error() {
             Some(error) if error.name == DRIVER_ENDED => {}
             Some(error) => {
-                tracing::warn!(producer, error.name, "fatal error, opening a new session: {error}")
+                tracing::warn!(
+                    producer,
+                    error.name,
+                    "a producer of highwater had a fatal error, and opens a new session: {error}"
+                )
             }
             None => {
                 tracing::warn!(producer, "the library knows a deleted topic; opening a new session")

@@ -46,7 +46,8 @@ fn start_all(
 ) -> Result<Loads> {
     let Variant { plan, record, .. } = &variants[0];
     let cluster = testbed.cluster.as_mut();
-    control.progress.phase("up", &format!("starting {}, seed {}", record.target, record.seed));
+    let action = if testbed.is_external { "connecting to" } else { "starting" };
+    control.progress.phase("up", &format!("{action} {}, seed {}", record.target, record.seed));
     if testbed.is_external {
         let bytes = volume::bytes_max(plan, cluster.brokers().len());
         let text = volume::text(bytes.saturating_mul(variants.len() as u64));
