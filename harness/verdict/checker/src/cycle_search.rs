@@ -7,7 +7,7 @@
 
 use crate::operations::{OperationChecker, Options, number_of};
 use model::finding::{Check, Kind, Scope};
-use model::history::operations::{OperationConverter, id_of, log_of};
+use model::history::operations::{OperationConverter, id_of, key_of, log_of};
 use model::history::{Event, LogRef, RecordId, Session, Time};
 use model::operation::{Atom, Names};
 
@@ -48,9 +48,15 @@ impl CycleSearch {
 
     /// Returns the checks of the kinds that only operations reveal. Cycles of writes are reported
     /// as allowed, since Kafka permits them; all others contain no write-write dependency.
-    pub(crate) fn finish(mut self, topic_name: impl Fn(LogRef) -> String) -> Vec<Check> {
+    /// `kept_from` has for each log the offset below which records may have been removed.
+    pub(crate) fn finish(
+        mut self,
+        kept_from: impl Iterator<Item = (LogRef, i64)>,
+        topic_name: impl Fn(LogRef) -> String,
+    ) -> Vec<Check> {
         let checker = &mut self.checker;
         self.converter.finish(|operation| checker.feed(operation));
+        kept_from.for_each(|(log, offset)| checker.allow_skips_below(key_of(log), offset));
         let report = self.checker.finish(&Names::default());
         let is_wanted = |check: &Check| {
             let kind = Kind::from_name(&check.name);

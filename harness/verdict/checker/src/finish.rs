@@ -75,7 +75,9 @@ impl Checker {
             })
             .collect();
         if let Some(cycles) = cycles.filter(|_| !self.transactions.is_empty()) {
-            checks.extend(cycles.finish(|log| self.topic_name(log)));
+            let logs = (0..).zip(&self.logs);
+            let kept_from = logs.map(|(index, state)| (state.log, analysis.all_kept_from(index)));
+            checks.extend(cycles.finish(kept_from, |log| self.topic_name(log)));
             checks.sort_by_key(|check| Kind::from_name(&check.name));
         }
         let facts = analysis.facts(&counts, &open_sends);

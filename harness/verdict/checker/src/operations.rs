@@ -214,6 +214,14 @@ impl OperationChecker {
         self.cut = Some(because.to_owned());
     }
 
+    /// Allows readers to skip the records of a key below this offset, because they may have been
+    /// removed. Call it after the last operation.
+    pub(crate) fn allow_skips_below(&mut self, key: Atom, offset: i64) {
+        if let Some(log) = self.logs.find_mut(key) {
+            log.kept_from = offset;
+        }
+    }
+
     /// Ends the history and returns the report. `names` comes from the parser of the operations.
     pub fn finish(mut self, names: &Names) -> OperationReport {
         self.abandon_all();

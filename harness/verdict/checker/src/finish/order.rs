@@ -85,7 +85,7 @@ impl FinalAnalysis<'_> {
     }
 
     /// The lowest offset at which the final reads found a record, or any readers if there are no
-    /// complete final reads.
+    /// complete final reads. `None` also if an earlier copy may have been removed.
     fn first_appearance(&self, slot: Slot, record: &records::Record) -> Option<i64> {
         // Its original log was deleted together with the producer state, so the retry was appended
         // to the new one in any order.
@@ -101,7 +101,11 @@ impl FinalAnalysis<'_> {
         // The complete final passes over the log, one bit each; 0 if there are too few.
         let mask = *self.covered[record.log as usize].as_ref().unwrap_or(&0);
         let counts = |place: &&records::ReadOffset| mask == 0 || place.finals & mask != 0;
-        multiple_offsets.reads.iter().filter(counts).map(|place| place.offset).min()
+        let first = multiple_offsets.reads.iter().filter(counts).map(|place| place.offset).min()?;
+        let removed_below = first.min(self.all_kept_from(record.log));
+        let had_earlier_copy =
+            multiple_offsets.reads.iter().any(|place| place.offset < removed_below);
+        (!had_earlier_copy).then_some(first)
     }
 
     fn order_because(&self, ahead: Slot, run: &[Row]) -> String {

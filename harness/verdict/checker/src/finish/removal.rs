@@ -86,12 +86,15 @@ impl FinalAnalysis<'_> {
         Removal::Unexplained
     }
 
-    /// Whether a record that a reader received at this offset is still in its log. Without complete
-    /// final reads, it counts as present only if nothing may have removed it.
+    /// Whether a record that a reader received at this offset has stayed in its log. Without
+    /// complete final reads, it counts as present only if nothing may have removed it.
     pub(super) fn remains(&self, record: &records::Record, offset: i64) -> bool {
+        // Deleted records return with a leader that has not stored the new log start offset.
+        if self.checker.logs[record.log as usize].is_deleted_on_request(offset) {
+            return false;
+        }
         self.finally_seen(record).unwrap_or_else(|| {
-            offset >= self.kept_from(record.log)
-                && !self.is_compacted(record.log)
+            offset >= self.all_kept_from(record.log)
                 && !self.may_have_expired(record, self.checker.now_ms)
         })
     }
@@ -100,6 +103,12 @@ impl FinalAnalysis<'_> {
     pub(super) fn kept_from(&self, log: u32) -> i64 {
         let state = &self.checker.logs[log as usize];
         state.start_max.max(state.deleted_before)
+    }
+
+    /// The offset from which a log has kept all records. A compacted log has no such offset, and
+    /// gets the highest one.
+    pub(super) fn all_kept_from(&self, log: u32) -> i64 {
+        if self.is_compacted(log) { i64::MAX } else { self.kept_from(log) }
     }
 
     /// Whether retention may have removed a record from the replica that the reader started on.

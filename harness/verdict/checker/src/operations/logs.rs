@@ -50,6 +50,8 @@ pub(super) struct Row {
 pub(super) struct Log {
     pub(super) key: Atom,
     pub(super) rows: Vec<Row>,
+    /// Records below this offset may have been removed, so readers may skip them.
+    pub(super) kept_from: i64,
     /// By value, for small values: the main row plus one; 0: the value has no entry here.
     dense: Vec<u32>,
     /// By value, for all other values: the main row.
@@ -61,7 +63,7 @@ pub(super) struct Log {
 impl Log {
     pub(super) fn new(key: Atom) -> Log {
         let (sparse, further) = (FxHashMap::default(), FxHashMap::default());
-        Log { key, rows: Vec::new(), dense: Vec::new(), sparse, further }
+        Log { key, rows: Vec::new(), kept_from: i64::MIN, dense: Vec::new(), sparse, further }
     }
 
     fn find(&self, value: i64) -> Option<RowId> {
@@ -247,6 +249,11 @@ impl Logs {
             self.list.push(Log::new(key));
             KeyId(self.list.len() as u32 - 1)
         })
+    }
+
+    pub(super) fn find_mut(&mut self, key: Atom) -> Option<&mut Log> {
+        let key = *self.index.get(&key)?;
+        Some(self.get_mut(key))
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = KeyId> + use<> {

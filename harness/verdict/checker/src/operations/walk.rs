@@ -282,6 +282,9 @@ impl Walk<'_> {
             _ => Some(kinds.backward),
         };
         let Some(kind) = kind else { return };
+        if matches!(kind, Kind::PollSkip | Kind::IntPollSkip) && self.skips_only_removed(step) {
+            return;
+        }
         let steps = self.walked.steps.entry(kind).or_default();
         steps.count += 1;
         if let Some(tally) = steps.kept.get_mut(&step) {
@@ -289,6 +292,13 @@ impl Walk<'_> {
         } else if steps.kept.len() < self.kept_max {
             steps.kept.insert(step, Tally { before, operation, count: 1 });
         }
+    }
+
+    /// Whether all records that a forward step passes may have been removed.
+    fn skips_only_removed(&self, step: Step) -> bool {
+        let (order, log) = (&self.orders[step.key.index()], self.logs.get(step.key));
+        let Some(position @ 1..) = order.position(step.to) else { return false };
+        log.row(order.row_at(position - 1)).offset < log.kept_from
     }
 }
 

@@ -219,6 +219,32 @@ fn a_reader_may_skip_aborted_records_but_not_committed_ones() {
     assert_eq!(check(&after(committed), Kind::PollSkip).count, 1);
 }
 
+/// Regression test, found on Apache Kafka: the cleaner ran between the reads of two transactions.
+#[test]
+fn a_transaction_may_skip_records_only_in_a_compacted_log() {
+    for (policy, skips) in [("delete", 1), ("compact", 0), ("compact,delete", 0)] {
+        let mut history = history();
+        for event in &mut history.events {
+            if let Event::Topic { settings, .. } = event {
+                settings.cleanup_policy = policy.into();
+            }
+        }
+        let written = history.transaction(0, 0..3).commit(0);
+        let report = written.begin(1).polled(LIVE, &[(0, 0), (2, 2)]).commit(1).check();
+        assert_eq!(check(&report, Kind::IntPollSkip).count, skips, "{policy}");
+    }
+}
+
+#[test]
+fn a_transaction_may_skip_records_that_were_deleted() {
+    for (before, skips) in [(2, 1), (3, 0)] {
+        let deleted = Event::RecordsDeleted { log: log(0), from: 0, before };
+        let written = history().transaction(0, 0..4).commit(0).event(deleted);
+        let report = written.begin(1).polled(LIVE, &[(0, 0), (3, 3)]).commit(1).check();
+        assert_eq!(check(&report, Kind::IntPollSkip).count, skips, "{before}");
+    }
+}
+
 #[test]
 fn a_commit_of_a_fenced_producer_must_not_take_effect() {
     let fenced = |before: bool| {
