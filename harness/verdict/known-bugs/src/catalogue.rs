@@ -265,16 +265,17 @@ pub static ALL: &[Bug] = &[
     },
     Bug {
         id: "tiered-search",
-        title: "a search by time skips the remote tier while the log start offset moves",
+        title: "a search by time skips the remote tier",
         page: Some("docs/findings/tiered-search.md"),
         effect: Effect::Skip,
         since: Some(Release([3, 6, 0])),
         seen_in: &[Release([4, 3, 1]), Release([4, 4, 0])],
         needs: &[Feature::TieredStorage],
         conditions: "A client searches a tiered topic by time at the moment in which its log start \
-                     offset rises, or after a leader has crashed within a minute of that.",
-        remedy: "Search twice, and use the lower offset. After a crash, distrust an answer that is \
-                 not in the remote tier.",
+                     offset rises, or after a leader has crashed within a minute of that. Or the \
+                     leader's replica was created while the object store was unavailable.",
+        remedy: "Search twice, and use the lower offset. After a crash or an outage of the object \
+                 store, distrust an answer that is not in the remote tier.",
         ..DEFAULTS
     },
     Bug {

@@ -16,16 +16,18 @@ pub const START_RAISED: &str = "Incremented log start offset to ";
 pub const OVER_SIZE: &str = "due to retention size";
 pub const BELOW_START: &str = "due to log-start-offset";
 pub const UPLOAD_FAILED: &str = "Error occurred while copying log segments";
+pub const REBUILD_FAILED: &str = "Error building remote log auxiliary state";
 pub const RELOADED: &str = "Reloading the producer state snapshots";
 pub const EMPTY_SNAPSHOT: &str = " with 0 producer ids";
 pub const MARKER_SKIPPED: &str = "Couldn't find leader endpoint for partitions";
 /// Only entries of Apache Kafka's logs with one of these are kept.
-const MESSAGES: [&str; 8] = [
+const MESSAGES: [&str; 9] = [
     FETCHER_FAILED,
     START_RAISED,
     OVER_SIZE,
     BELOW_START,
     UPLOAD_FAILED,
+    REBUILD_FAILED,
     RELOADED,
     EMPTY_SNAPSHOT,
     MARKER_SKIPPED,

@@ -183,7 +183,7 @@ static KNOWN: &[Traces] = &[
         id: "tiered-search",
         symptoms: &[Kind::WrongOffsetForTime],
         is_possible: |run| run.is_tiered,
-        proof: proofs::log_start_moved_during_search,
+        proof: proofs::search_found_no_epoch,
         ..DEFAULTS
     },
     Traces {

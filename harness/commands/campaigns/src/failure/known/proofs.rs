@@ -259,9 +259,9 @@ pub fn producer_snapshot_lost(violation: &Violation, run: &Evidence) -> Option<b
     }))
 }
 
-/// The search skipped records. It was answered just after the log start offset had risen, or while
-/// the leader had an earlier one than a replica before it.
-pub fn log_start_moved_during_search(violation: &Violation, run: &Evidence) -> Option<bool> {
+/// The search skipped records. It was answered just after the log start offset had risen, while the
+/// leader had an earlier one than a replica before it, or by a leader without the earlier epochs.
+pub fn search_found_no_epoch(violation: &Violation, run: &Evidence) -> Option<bool> {
     const SEARCH_MS_MAX: u64 = 250;
     let answered_ms = violation
         .finding?
@@ -269,6 +269,9 @@ pub fn log_start_moved_during_search(violation: &Violation, run: &Evidence) -> O
         .iter()
         .find(|step| step.what == model::finding::SKIPPED_BY_SEARCH)?
         .at_ms;
+    if leader_lacks_remote_epochs(violation.partition?, answered_ms, run) {
+        return Some(true);
+    }
     let during = answered_ms.saturating_sub(SEARCH_MS_MAX)..=answered_ms;
     let raises = run.logged(START_RAISED, violation.partition?);
     if raises.iter().any(|raise| during.contains(&raise.at_ms)) {
@@ -280,6 +283,19 @@ pub fn log_start_moved_during_search(violation: &Violation, run: &Evidence) -> O
     let is_by_leader = |raise: &LogEntry| raise.text.contains("due to segment deletion");
     let mut later = raises.iter().filter(|raise| raise.at_ms > answered_ms && is_by_leader(raise));
     Some(later.any(|raise| new_log_start(raise).is_some_and(|start| start <= highest)))
+}
+
+/// Whether the leader at this time had failed in its last attempt to build its replica from the
+/// remote tier.
+fn leader_lacks_remote_epochs(partition: (&str, u32), at_ms: u64, run: &Evidence) -> bool {
+    let states = run.states(partition);
+    let Some(state) = states.iter().rfind(|state| state.at_ms <= at_ms) else { return false };
+    let last_ms = |message| {
+        let entries = run.logged(message, partition).into_iter();
+        let earlier = entries.filter(|entry| entry.broker == state.leader && entry.at_ms < at_ms);
+        earlier.map(|entry| entry.at_ms).max()
+    };
+    last_ms(REBUILD_FAILED) > last_ms(RELOADED)
 }
 
 /// The offset in an entry with the message [`START_RAISED`].

@@ -24,6 +24,7 @@ struct Case {
     api: &'static str,
     /// Of the response to the held request.
     error_code: i16,
+    leader: i32,
     /// Replicas, ISR and ELR.
     states: &'static [[&'static [i32]; 3]],
     /// Leader, ISR and ELR, as the metadata log has them before the removal.
@@ -41,6 +42,7 @@ const LOSS: Case = Case {
     fault: ("kill", 5_000),
     api: "end-txn",
     error_code: 0,
+    leader: 1,
     states: &[[&[1, 2, 3], &[1, 3], &[]]],
     changes: &[],
     log: &[],
@@ -88,8 +90,9 @@ impl Case {
         let faults = [fault, wipe];
         let states = self.states.iter().map(|[replicas, isr, elr]| {
             json!({
-                "observed": "partition", "at_ms": 0, "topic": "t", "partition": 1, "leader": 1,
-                "leader_epoch": 0, "replicas": replicas, "isr": isr, "elr": elr, "offline": [],
+                "observed": "partition", "at_ms": 0, "topic": "t", "partition": 1,
+                "leader": self.leader, "leader_epoch": 0, "replicas": replicas, "isr": isr,
+                "elr": elr, "offline": [],
             })
         });
         let observations: Vec<Observation> = from_value(states.collect()).unwrap();
@@ -315,6 +318,18 @@ fn a_wrong_search_is_known_while_the_leader_has_an_earlier_log_start_offset() {
     case.is("tiered-search");
     Case { log: &LINES[..3], ..case }.is("new");
     Case { log: &LINES[1..], ..case }.is("new");
+}
+
+#[test]
+fn a_wrong_search_is_known_if_the_leader_could_not_build_its_replica_from_the_remote_tier() {
+    const LINES: &[&str] = &[
+        "\n1970-01-01T00:00:01.000Z ERROR Error building remote log auxiliary state for t-1",
+        "[partition=t-1] Reloading the producer state snapshots",
+    ];
+    let case = Case { check: "wrong-offset-for-time", leader: 2, log: &LINES[..1], ..LOSS };
+    case.is("tiered-search");
+    Case { leader: 1, ..case }.is("new");
+    Case { log: LINES, ..case }.is("new");
 }
 
 #[test]
