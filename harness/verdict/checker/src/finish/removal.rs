@@ -86,13 +86,9 @@ impl FinalAnalysis<'_> {
         Removal::Unexplained
     }
 
-    /// Whether a record that a reader received at this offset has stayed in its log. Without
-    /// complete final reads, it counts as present only if nothing may have removed it.
+    /// Whether a record that a reader received at this offset is still in its log. Without complete
+    /// final reads, it counts as present only if nothing may have removed it.
     pub(super) fn remains(&self, record: &records::Record, offset: i64) -> bool {
-        // Deleted records return with a leader that has not stored the new log start offset.
-        if self.checker.logs[record.log as usize].is_deleted_on_request(offset) {
-            return false;
-        }
         self.finally_seen(record).unwrap_or_else(|| {
             offset >= self.all_kept_from(record.log)
                 && !self.may_have_expired(record, self.checker.now_ms)

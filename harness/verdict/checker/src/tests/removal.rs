@@ -67,17 +67,6 @@ fn no_removal_explains_a_record_that_a_reader_had_found_missing() {
 }
 
 #[test]
-fn a_reader_may_skip_deleted_records_that_a_new_leader_has_again() {
-    for (before, skips) in [(2, 1), (3, 0)] {
-        let deleted = Event::RecordsDeleted { log: log(0), from: 0, before };
-        let history =
-            retaining(-1, -1).written(0..4).event(deleted).polled(LIVE, &[(0, 0), (3, 3)]);
-        let report = history.finally(4, &in_place(0..4)).check();
-        assert_eq!(check(&report, Kind::PollSkip).count, skips, "{before}");
-    }
-}
-
-#[test]
 fn the_deletion_of_the_first_copy_of_a_duplicate_reorders_nothing() {
     for (before, reordered) in [(0, 1), (1, 0)] {
         let copies = [(0, 0), (1, 1), (2, 0), (3, 1)];
